@@ -7,6 +7,7 @@ import (
 	"github.com/meshnode/meshnode/internal/exec/attach"
 	"github.com/meshnode/meshnode/internal/exec/fusemount"
 	"github.com/meshnode/meshnode/internal/exec/sandbox"
+	"github.com/meshnode/meshnode/internal/exec/sandbox/rootfs"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
 	"github.com/meshnode/meshnode/internal/sys/filetree"
 	"github.com/meshnode/meshnode/protocol"
@@ -31,8 +32,8 @@ type task struct {
 	*Setup // that of the Single or the Batch
 
 	// These describe the paths of the current command.
-	layout    sandbox.Layout
-	placement sandbox.Placement
+	layout    rootfs.Layout
+	placement rootfs.Placement
 	mounted   []fusemount.Mount
 	entryDir  string // see entryDirOf
 
@@ -50,7 +51,7 @@ type handler struct {
 
 	mu       sync.Mutex   // guards the fields below against Shutdown
 	root     string       // the running command's directory, or the one kept for the next
-	staging  string       // see sandbox.Layout.Staging; "" if the command has no places
+	staging  string       // see rootfs.Layout.Staging; "" if the command has no places
 	group    int          // its process group
 	box      *sandbox.Box // its sandbox, if it has one
 	helper   sandbox.Helper

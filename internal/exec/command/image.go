@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/meshnode/meshnode/internal/exec/gpu"
-	"github.com/meshnode/meshnode/internal/exec/sandbox"
+	"github.com/meshnode/meshnode/internal/exec/sandbox/rootfs"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 )
 
@@ -92,11 +92,11 @@ func (i *Image) withDriver(env []string) []string {
 }
 
 // rootOf returns the root directory of a command, or nil if that is the machine's.
-func (t *task) rootOf(e *shellcmd.Command) *sandbox.Root {
+func (t *task) rootOf(e *shellcmd.Command) *rootfs.Root {
 	if t.Image == nil {
 		return nil
 	}
-	r := &sandbox.Root{Image: t.Image.Root, Home: cmp.Or(t.home(), t.Dir), Files: map[string]string{}}
+	r := &rootfs.Root{Image: t.Image.Root, Home: cmp.Or(t.home(), t.Dir), Files: map[string]string{}}
 	if _, set := LookupEnv(t.Env, "HOME"); set && t.home() != "" {
 		r.Dirs = append(r.Dirs, t.home())
 	}

@@ -16,6 +16,7 @@ import (
 
 	"github.com/meshnode/meshnode/internal/exec/attach"
 	"github.com/meshnode/meshnode/internal/exec/sandbox"
+	"github.com/meshnode/meshnode/internal/exec/sandbox/rootfs"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
 	"github.com/meshnode/meshnode/internal/testkit/needs"
@@ -255,7 +256,7 @@ func TestSandboxImageIsRebuilt(t *testing.T) {
 	setup.Image.Env = []string{"A=a"}
 	e := &shellcmd.Command{Files: []shellcmd.File{{Name: "in", Size: 2}}, Places: []shellcmd.Place{{Name: ".", Path: "/srv/proj"}}}
 	cmd := &exec.Cmd{Path: must(setup.Image.FindShell("")), Args: []string{"sh", "-c", "{ pwd; cat in /etc/own; echo $A; } >out 2>&1"}}
-	var layout sandbox.Layout
+	var layout rootfs.Layout
 	var err error
 	cmd.Dir, cmd.Env, layout, err = Rebuild(setup, nil, e, strings.NewReader("i\n"), dir+"/task")
 	must(0, err)

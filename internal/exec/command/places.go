@@ -12,14 +12,15 @@ import (
 
 	"github.com/meshnode/meshnode/internal/base/quantity"
 	"github.com/meshnode/meshnode/internal/exec/sandbox"
+	"github.com/meshnode/meshnode/internal/exec/sandbox/rootfs"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 )
 
-// stagingSuffix names a command's sandbox.Layout.Staging after its directory.
+// stagingSuffix names a command's rootfs.Layout.Staging after its directory.
 const stagingSuffix = ".places"
 
 // layoutOf returns where a command's files appear besides its directory.
-func (t *task) layoutOf(e *shellcmd.Command) (l sandbox.Layout) {
+func (t *task) layoutOf(e *shellcmd.Command) (l rootfs.Layout) {
 	if len(e.Places) == 0 && len(t.Mounts.List) == 0 && t.Image == nil {
 		return l
 	}
@@ -35,7 +36,7 @@ func (t *task) layoutOf(e *shellcmd.Command) (l sandbox.Layout) {
 	}
 	first := map[string]string{} // the path of an entry's first place
 	for _, p := range e.Places {
-		place := sandbox.Place{Path: p.Path, Own: p.Own}
+		place := rootfs.Place{Path: p.Path, Own: p.Own}
 		rest, inHome := strings.CutPrefix(p.Path, shellcmd.HomePrefix)
 		if inHome && l.Home == "" {
 			continue
@@ -148,7 +149,7 @@ func (h *handler) notePlaces(t *task, end *shellcmd.Outcome) {
 }
 
 // describeRefusals returns a line for each reason for which places are missing.
-func describeRefusals(l *sandbox.Layout, p *sandbox.Placement) (lines []string) {
+func describeRefusals(l *rootfs.Layout, p *rootfs.Placement) (lines []string) {
 	var reasons []string
 	paths := map[string][]string{}
 	for _, r := range p.Refused {
@@ -172,9 +173,9 @@ func describeRefusals(l *sandbox.Layout, p *sandbox.Placement) (lines []string) 
 }
 
 // repeatsRefusal reports whether a path is only an alias of a place that was refused too.
-func repeatsRefusal(l *sandbox.Layout, p *sandbox.Placement, refused string) bool {
-	at := slices.IndexFunc(l.Places, func(place sandbox.Place) bool { return place.Path == refused })
-	return slices.ContainsFunc(p.Refused, func(r sandbox.Refusal) bool { return r.Path == l.Places[at].AliasOf })
+func repeatsRefusal(l *rootfs.Layout, p *rootfs.Placement, refused string) bool {
+	at := slices.IndexFunc(l.Places, func(place rootfs.Place) bool { return place.Path == refused })
+	return slices.ContainsFunc(p.Refused, func(r rootfs.Refusal) bool { return r.Path == l.Places[at].AliasOf })
 }
 
 func listPaths(paths []string) string { return quantity.JoinUpTo(paths, ", ", maxEffects) }

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/meshnode/meshnode/internal/exec/sandbox"
+	"github.com/meshnode/meshnode/internal/exec/sandbox/rootfs"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 )
 
@@ -67,7 +68,7 @@ func hasData(entry fs.DirEntry) bool {
 
 // isScaffold reports whether handleStrays covers a directory.
 func (t *task) isScaffold(dir string) bool {
-	return slices.ContainsFunc(t.placement.Scaffolds, func(s sandbox.Scaffold) bool { return s.Path == dir })
+	return slices.ContainsFunc(t.placement.Scaffolds, func(s rootfs.Scaffold) bool { return s.Path == dir })
 }
 
 // isTemporary reports whether a path below the directory top is no result. One that the command names may be.

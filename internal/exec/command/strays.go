@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 
-	"github.com/meshnode/meshnode/internal/exec/sandbox"
+	"github.com/meshnode/meshnode/internal/exec/sandbox/rootfs"
 )
 
 // handleStrays returns warnings about what a command has created beside its places. An unconfined command that
@@ -17,12 +17,12 @@ func (h *handler) handleStrays(t *task) (warnings []string) {
 	if len(t.placement.Scaffolds) == 0 {
 		return nil
 	}
-	var strays []sandbox.Stray
+	var strays []rootfs.Stray
 	_ = h.asCommand(t, func() error { // the command has run in this sandbox, so it can be entered
 		strays = t.placement.Strays()
 		return nil
 	})
-	keeps := t.Sandbox == nil && slices.ContainsFunc(t.layout.Places, func(p sandbox.Place) bool { return p.Own != nil })
+	keeps := t.Sandbox == nil && slices.ContainsFunc(t.layout.Places, func(p rootfs.Place) bool { return p.Own != nil })
 	var kept, lost []string
 	for _, s := range strays {
 		if keeps && os.MkdirAll(filepath.Dir(s.Path), 0o777) == nil && copyNew(s.Local, s.Path) == nil {

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/meshnode/meshnode/internal/exec/sandbox"
+	"github.com/meshnode/meshnode/internal/exec/sandbox/rootfs"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
 	"github.com/meshnode/meshnode/internal/exec/workspace"
@@ -90,7 +91,7 @@ func (h *handler) openTaskDir(t *task, e *shellcmd.Command, in io.Reader) error 
 	}
 	t.entryDir = t.entryDirOf(e)
 	t.layout = t.layoutOf(e)
-	t.placement = sandbox.Placement{}
+	t.placement = rootfs.Placement{}
 	if err := t.openMounts(); err != nil {
 		return err
 	}
@@ -126,7 +127,7 @@ func workDir(e *shellcmd.Command, root string) string {
 // Rebuild creates the directory root as a worker does before it runs the command e with the given
 // setup and variables. It reads the contents of the command's files from in, and returns the command's
 // working directory, environment and layout. If e runs an entry point, its text becomes shell code that does so.
-func Rebuild(setup Setup, vars []string, e *shellcmd.Command, in io.Reader, root string) (dir string, env []string, l sandbox.Layout, err error) {
+func Rebuild(setup Setup, vars []string, e *shellcmd.Command, in io.Reader, root string) (dir string, env []string, l rootfs.Layout, err error) {
 	t := &task{Task: &subprocess.Task{Settings: subprocess.Settings{Dir: root, Env: vars}}, Setup: &setup}
 	t.addImageEnv()
 	var d taskDir

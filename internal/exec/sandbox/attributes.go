@@ -34,7 +34,7 @@ func (s *supervisor) changeable(t target) (st unix.Stat_t, err error) {
 	if t.err != nil {
 		return st, t.err
 	}
-	if !s.box.owns(t) && !t.within(s.box.view.pathsOf(s.box.policy.Write)) {
+	if !s.box.owns(t) && !t.within(s.box.view.PathsOf(s.box.policy.Write)) {
 		return st, unix.EPERM
 	}
 	if err := unix.Fstat(t.fd, &st); err != nil {

@@ -11,18 +11,20 @@ import (
 	"slices"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/meshnode/meshnode/internal/exec/sandbox/rootfs"
 )
 
 // Box is the sandbox of one command.
 type Box struct {
 	policy    *Policy
-	layout    Layout
-	placement Placement
-	// The command's directories are in parent. With namespaces, scratch and shm appear as scratchPaths and
-	// shmPath.
+	layout    rootfs.Layout
+	placement rootfs.Placement
+	// The command's directories are in parent. With namespaces, scratch and shm appear as rootfs.ScratchPaths and
+	// rootfs.ShmPath.
 	parent, workDir, home, tmp, scratch, shm string
 
-	view       *view         // nil without namespaces
+	view       *rootfs.View  // nil without namespaces
 	ownMounts  []uint64      // the IDs of the view's mounts that hold only the command's files
 	rules      *ruleset      // nil without Landlock
 	supervisor *supervisor   // nil until Start, and if the policy has none
@@ -32,7 +34,7 @@ type Box struct {
 
 // Open prepares a sandbox for a command that runs in dir, which must be the only entry of its parent.
 // Once the command's processes have exited, the caller must call Close and remove the other entries.
-func (h *Helper) Open(p *Policy, dir string, l Layout) (_ *Box, err error) {
+func (h *Helper) Open(p *Policy, dir string, l rootfs.Layout) (_ *Box, err error) {
 	if hasImage := l.Root != nil; hasImage != p.Image || hasImage && !p.Layers.Namespaces {
 		return nil, errors.New("an image needs a sandbox with namespaces; meshnode doctor on the node says how to allow them")
 	}
@@ -68,12 +70,12 @@ func (h *Helper) Open(p *Policy, dir string, l Layout) (_ *Box, err error) {
 		if placed, err = h.buildView(b); err != nil {
 			return nil, fmt.Errorf("building the root directory: %w", err)
 		}
-		readable = []string{b.view.dir}
+		readable = []string{b.view.Dir}
 		if p.Image { // the mounts that must stay as they are in it are read-only
-			placed = append(placed, b.view.dir)
+			placed = append(placed, b.view.Dir)
 		}
 	} else {
-		b.placement = l.refuseAll("the node's sandbox has no namespaces (meshnode doctor there says how to allow them)")
+		b.placement = l.RefuseAll("the node's sandbox has no namespaces (meshnode doctor there says how to allow them)")
 		for _, root := range p.Read {
 			parts := h.partsOf(p, root)
 			readable = append(readable, parts...)
@@ -82,7 +84,7 @@ func (h *Helper) Open(p *Policy, dir string, l Layout) (_ *Box, err error) {
 			}
 		}
 	}
-	if err := l.missingTree(b.placement); err != nil {
+	if err := l.MissingTree(b.placement); err != nil {
 		return nil, err
 	}
 	if p.Layers.Landlock > 0 {
@@ -108,7 +110,7 @@ func (b *Box) owns(t target) bool {
 	if b.view == nil {
 		return t.within(b.own())
 	}
-	id, err := mountID(t.fd, "")
+	id, err := rootfs.MountID(t.fd, "")
 	return err == nil && slices.Contains(b.ownMounts, id)
 }
 
@@ -127,10 +129,10 @@ func (b *Box) Env() []string {
 // Start starts cmd in the sandbox. It may be called once. The thread that starts cmd lives until
 // Close, so cmd may use a parent-death signal.
 func (b *Box) Start(cmd *exec.Cmd) error {
-	if err := b.view.coverProc(false); err != nil {
+	if err := b.view.CoverProc(false); err != nil {
 		return err
 	}
-	b.layout.adjust(&b.placement, &cmd.Dir, &cmd.Env)
+	b.layout.Adjust(&b.placement, &cmd.Dir, &cmd.Env)
 	started := make(chan error, 1)
 	onOwnThread(func() {
 		var listener *os.File
@@ -157,7 +159,7 @@ func (b *Box) Start(cmd *exec.Cmd) error {
 // links. Goroutines that f starts are not restricted. The command must not be running.
 func (b *Box) Do(f func() error) error {
 	// For a thread of this process, /proc/self/root leads out of the view.
-	if err := b.view.coverProc(true); err != nil {
+	if err := b.view.CoverProc(true); err != nil {
 		return err
 	}
 	return afterSetUp(b.restrict, f)
@@ -166,7 +168,7 @@ func (b *Box) Do(f func() error) error {
 // restrict gives the calling thread the command's access to files.
 func (b *Box) restrict() error {
 	if b.policy.Unconfined && os.Geteuid() == 0 { // it keeps its rights
-		return b.view.enter()
+		return b.view.Enter()
 	}
 	return restrictThread(b.view, b.rules)
 }
@@ -176,7 +178,7 @@ func (b *Box) inView(f func() error) error {
 	if b.view == nil {
 		return f()
 	}
-	return afterSetUp(b.view.enter, f)
+	return afterSetUp(b.view.Enter, f)
 }
 
 // Hints returns lines that explain how the sandbox may have made the command fail, or "".
@@ -211,5 +213,5 @@ func (b *Box) Close() {
 		b.supervisor.close()
 	}
 	b.rules.close()
-	b.view.close()
+	b.view.Close()
 }

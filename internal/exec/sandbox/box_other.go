@@ -8,6 +8,8 @@ import (
 	"os/exec"
 	"runtime"
 	"syscall"
+
+	"github.com/meshnode/meshnode/internal/exec/sandbox/rootfs"
 )
 
 var errPlatform = fmt.Errorf("%w: that needs Linux on amd64 or arm64, and this is %s on %s", ErrUnsupported, runtime.GOOS, runtime.GOARCH)
@@ -24,21 +26,23 @@ func ProbeImages(string, bool) error { return errNoImages }
 func (*Policy) Isolate(*syscall.SysProcAttr) {}
 
 // StartPlaced starts cmd without its places, which need Linux.
-func StartPlaced(cmd *exec.Cmd, l *Layout) (*exec.Cmd, Placement, error) {
+func StartPlaced(cmd *exec.Cmd, l *rootfs.Layout) (*exec.Cmd, rootfs.Placement, error) {
 	if l.Root != nil {
-		return cmd, Placement{}, errNoImages
+		return cmd, rootfs.Placement{}, errNoImages
 	}
-	return cmd, l.refuseAll("that needs Linux on amd64 or arm64"), cmd.Start()
+	return cmd, l.RefuseAll("that needs Linux on amd64 or arm64"), cmd.Start()
 }
 
 // JoinPlaced starts cmd, because no command has places on this platform.
-func JoinPlaced(cmd *exec.Cmd, _ int, _ *Layout, _ *Placement) error { return cmd.Start() }
+func JoinPlaced(cmd *exec.Cmd, _ int, _ *rootfs.Layout, _ *rootfs.Placement) error {
+	return cmd.Start()
+}
 
 // Helper opens no Box on this platform.
 type Helper struct{}
 
 // Open fails with ErrUnsupported on this platform.
-func (*Helper) Open(*Policy, string, Layout) (*Box, error) { return nil, errPlatform }
+func (*Helper) Open(*Policy, string, rootfs.Layout) (*Box, error) { return nil, errPlatform }
 
 // Box cannot be opened on this platform.
 type Box struct{ policy *Policy }
@@ -48,7 +52,7 @@ func (*Box) Start(*exec.Cmd) error             { return errPlatform }
 func (*Box) Join(*exec.Cmd) error              { return errPlatform }
 func (*Box) AmongTerminals(func() error) error { return errPlatform }
 func (*Box) Do(func() error) error             { return errPlatform }
-func (b *Box) Hints(stderr string) string      { return b.policy.pathHint(stderr, nil, &Layout{}) }
+func (b *Box) Hints(stderr string) string      { return b.policy.pathHint(stderr, nil, &rootfs.Layout{}) }
 func (*Box) UsedNode() bool                    { return false }
-func (*Box) Placement() Placement              { return Placement{} }
+func (*Box) Placement() rootfs.Placement       { return rootfs.Placement{} }
 func (*Box) Close()                            {}

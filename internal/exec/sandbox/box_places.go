@@ -8,6 +8,7 @@ import (
 
 	"github.com/meshnode/meshnode/internal/exec/sandbox/overlay"
 	"github.com/meshnode/meshnode/internal/exec/sandbox/pathset"
+	"github.com/meshnode/meshnode/internal/exec/sandbox/rootfs"
 )
 
 // buildView gives a box its root directory, with as many places as are possible. It returns the local files of
@@ -17,8 +18,8 @@ func (h *Helper) buildView(b *Box) (writable []string, err error) {
 	if b.view, err = h.newView(b); err != nil {
 		return nil, err
 	}
-	own := []string{b.view.pathOf(b.parent)}
-	for _, path := range b.layout.temporaryMounts() {
+	own := []string{b.view.PathOf(b.parent)}
+	for _, path := range b.layout.TemporaryMounts() {
 		if path == "/" || !pathset.WithinAny(path, slices.Concat(p.Read, p.Write)) {
 			own = append(own, path)
 		}
@@ -29,21 +30,13 @@ func (h *Helper) buildView(b *Box) (writable []string, err error) {
 		}
 	}
 	for _, path := range own {
-		id, err := mountAt(filepath.Join(b.view.dir, path))
+		id, err := rootfs.MountAt(filepath.Join(b.view.Dir, path))
 		if err != nil {
 			return nil, err
 		}
 		b.ownMounts = append(b.ownMounts, id)
 	}
 	return writable, nil
-}
-
-// temporaryMounts returns the writable mounts of a view whose contents are never returned.
-func (l *Layout) temporaryMounts() []string {
-	if l.Root != nil {
-		return []string{shmPath, "/"}
-	}
-	return append([]string{shmPath}, scratchPaths...)
 }
 
 // addPlaces mounts the places of a box, and adds the writable ones to own. If that fails, the box gets a new view
@@ -54,16 +47,16 @@ func (h *Helper) addPlaces(b *Box, own *[]string) (writable []string, err error)
 	for _, socket := range p.Sockets {
 		l.Needed = append(l.Needed, filepath.Dir(socket))
 	}
-	g := &grafter{
-		layout: l, root: b.view.dir, confined: true, ownHome: b.view.pathOf(b.home),
-		own: slices.Clone(*own), shared: b.view.pathsOf(p.Write), offered: slices.Concat(p.Read, p.Write),
+	g := &rootfs.Grafter{
+		Layout: l, Root: b.view.Dir, Confined: true, OwnHome: b.view.PathOf(b.home),
+		Own: slices.Clone(*own), Shared: b.view.PathsOf(p.Write), Offered: slices.Concat(p.Read, p.Write),
 	}
 	if l.Root != nil {
-		g.shared = append(g.shared, b.view.pathsOf(l.Root.Shared)...)
+		g.Shared = append(g.Shared, b.view.PathsOf(l.Root.Shared)...)
 	}
-	if b.placement, err = g.graft(); err != nil {
-		b.placement = l.refuseAll(err.Error())
-		b.view.close()
+	if b.placement, err = g.Graft(); err != nil {
+		b.placement = l.RefuseAll(err.Error())
+		b.view.Close()
 		b.view = nil
 		if err := overlay.RemoveWrites(b.parent); err != nil {
 			return nil, err
@@ -71,9 +64,9 @@ func (h *Helper) addPlaces(b *Box, own *[]string) (writable []string, err error)
 		b.view, err = h.newView(b)
 		return nil, err
 	}
-	*own = g.own
+	*own = g.Own
 	for _, place := range l.Places {
-		if source, made := g.sources[place.Path]; made && !place.ReadOnly {
+		if source, made := g.Sources[place.Path]; made && !place.ReadOnly {
 			writable = append(writable, source)
 		}
 	}
@@ -81,4 +74,4 @@ func (h *Helper) addPlaces(b *Box, own *[]string) (writable []string, err error)
 }
 
 // Placement returns what became of the layout that the box was opened with.
-func (b *Box) Placement() Placement { return b.placement }
+func (b *Box) Placement() rootfs.Placement { return b.placement }

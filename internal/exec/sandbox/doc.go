@@ -21,8 +21,8 @@
 // The helper must be a subreaper whose only descendants are the processes of one Box. It serves only
 // policies of one [Policy.Domain], because its namespaces outlast a command.
 //
-// A [Layout] shows a command's own files at further paths, such as those of its submitter. That needs
-// namespaces. [StartPlaced] does the same for a command that is not confined. With a [Root], the
+// A [rootfs.Layout] shows a command's own files at further paths, such as those of its submitter. That needs
+// namespaces. [StartPlaced] does the same for a command that is not confined. With a [rootfs.Root], the
 // places and the policy's paths are added to a writable copy of an image. A Box also serves such a
 // command if it is not confined, because starting a program for each would take too long.
 //

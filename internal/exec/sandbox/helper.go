@@ -15,18 +15,8 @@ import (
 
 	"github.com/meshnode/meshnode/internal/exec/sandbox/overlay"
 	"github.com/meshnode/meshnode/internal/exec/sandbox/pathset"
+	"github.com/meshnode/meshnode/internal/exec/sandbox/rootfs"
 )
-
-// Where a command with namespaces finds the directories that all programs share on other systems.
-var scratchPaths = []string{"/tmp", "/var/tmp"}
-
-const shmPath = "/dev/shm"
-
-// standardLinks are the links in /dev, with their targets.
-var standardLinks = map[string]string{
-	"/dev/fd": "/proc/self/fd", "/dev/stdin": "/proc/self/fd/0", "/dev/stdout": "/proc/self/fd/1", "/dev/stderr": "/proc/self/fd/2",
-	"/dev/ptmx": "pts/ptmx",
-}
 
 // Helper is what the process that opens boxes keeps between commands. The zero value is ready to use. The
 // process must have been started with the attributes of [Policy.Isolate].
@@ -37,18 +27,18 @@ type Helper struct {
 	version   uint64
 	parts     map[string][]string // for a readable path, the result of without
 	dir       string              // holds the views; "" until the namespaces are set up
-	split     *view               // has the parts of the paths that have hidden descendants
-	users     []mount             // replaces the password database, if commands can read that
+	split     *rootfs.View        // has the parts of the paths that have hidden descendants
+	users     []rootfs.Mount      // replaces the password database, if commands can read that
 	terminals string              // the directory of the commands' terminals; "" if they cannot have any
 	// base has the read-only mounts of the last command, which the next one usually shares.
-	base       *view
+	base       *rootfs.View
 	baseMounts []mountedFile
 	layer      overlay.Layer // takes the place of the base for commands with an image
 }
 
 // mountedFile is a mount, and the identity of its source.
 type mountedFile struct {
-	mount
+	rootfs.Mount
 	device, inode uint64
 }
 
@@ -79,10 +69,10 @@ func (h *Helper) update(p *Policy, dir, home string) (err error) {
 		if err := h.writeUsers(p, home); err != nil {
 			return err
 		}
-		h.base.close()
+		h.base.Close()
 		h.base = nil
-		h.split.close()
-		if h.split, err = newView(filepath.Join(h.dir, "split")); err != nil {
+		h.split.Close()
+		if h.split, err = rootfs.NewView(filepath.Join(h.dir, "split")); err != nil {
 			return err
 		}
 	}
@@ -95,7 +85,7 @@ func (h *Helper) setUp(p *Policy, dir string) error {
 	if err := setUpNamespaces(p); err != nil {
 		return err
 	}
-	if err := mountMemory(dir); err != nil {
+	if err := rootfs.MountMemory(dir); err != nil {
 		return err
 	}
 	if p.Unconfined { // a view may show the node's directory, and must not then contain itself
@@ -119,8 +109,8 @@ func (h *Helper) writeUsers(p *Policy, home string) error {
 	}
 	// The user may be in a directory service, which commands cannot reach.
 	users = overlay.WithHome(users, cmp.Or(os.Getenv("USER"), "meshnode"), home)
-	h.users = []mount{{source: filepath.Join(h.dir, "passwd"), target: path, flags: unix.MOUNT_ATTR_RDONLY}}
-	return os.WriteFile(h.users[0].source, users, 0o644)
+	h.users = []rootfs.Mount{{Source: filepath.Join(h.dir, "passwd"), Target: path, Flags: unix.MOUNT_ATTR_RDONLY}}
+	return os.WriteFile(h.users[0].Source, users, 0o644)
 }
 
 // partsOf returns paths that cover what is visible of a readable path.
@@ -143,23 +133,23 @@ func (h *Helper) sourceOf(p *Policy, root string) (string, error) {
 		return root, nil
 	}
 	for i := 0; i < len(parts) && !mounted; i++ {
-		if err := h.split.add(mount{source: parts[i], target: parts[i], flags: unix.MOUNT_ATTR_RDONLY}); err != nil {
+		if err := h.split.Add(rootfs.Mount{Source: parts[i], Target: parts[i], Flags: unix.MOUNT_ATTR_RDONLY}); err != nil {
 			delete(h.parts, root)
 			return "", err
 		}
 	}
-	return filepath.Join(h.split.dir, root), nil
+	return filepath.Join(h.split.Dir, root), nil
 }
 
 // mountsOf returns the mounts of a command's root directory, each after those that it covers.
-func (h *Helper) mountsOf(b *Box) ([]mount, error) {
+func (h *Helper) mountsOf(b *Box) ([]rootfs.Mount, error) {
 	p := b.policy
-	mounts := []mount{{source: b.shm, target: shmPath}}
+	mounts := []rootfs.Mount{{Source: b.shm, Target: rootfs.ShmPath}}
 	if b.layout.Root != nil {
-		mounts = append(mounts, b.layout.Root.mounts(p.Confines())...)
+		mounts = append(mounts, b.layout.Root.Mounts(p.Confines())...)
 	} else {
-		for _, path := range scratchPaths {
-			mounts = append(mounts, mount{source: b.scratch, target: path})
+		for _, path := range rootfs.ScratchPaths {
+			mounts = append(mounts, rootfs.Mount{Source: b.scratch, Target: path})
 		}
 	}
 	for _, root := range p.Read {
@@ -167,32 +157,32 @@ func (h *Helper) mountsOf(b *Box) ([]mount, error) {
 		if err != nil {
 			return nil, err
 		}
-		m := mount{source: source, target: root, flags: unix.MOUNT_ATTR_RDONLY, noDevices: p.Layers.Landlock == 0}
+		m := rootfs.Mount{Source: source, Target: root, Flags: unix.MOUNT_ATTR_RDONLY, NoDevices: p.Layers.Landlock == 0}
 		if root == "/proc" && p.writesProc() {
-			m.flags = 0
+			m.Flags = 0
 		}
 		if p.Image { // Landlock lets it write to everything below its root
-			m.flags |= unix.MOUNT_ATTR_NODEV
+			m.Flags |= unix.MOUNT_ATTR_NODEV
 		}
 		mounts = append(mounts, m)
 	}
 	for _, path := range p.Write {
-		mounts = append(mounts, mount{source: path, target: path})
+		mounts = append(mounts, rootfs.Mount{Source: path, Target: path})
 	}
 	for _, path := range p.devices() { // the flag protects only their attributes
-		mounts = append(mounts, mount{source: path, target: path, flags: unix.MOUNT_ATTR_RDONLY})
+		mounts = append(mounts, rootfs.Mount{Source: path, Target: path, Flags: unix.MOUNT_ATTR_RDONLY})
 	}
 	if h.terminals != "" {
-		mounts = append(mounts, mount{source: h.terminals, target: terminalsPath, flags: unix.MOUNT_ATTR_RDONLY})
+		mounts = append(mounts, rootfs.Mount{Source: h.terminals, Target: terminalsPath, Flags: unix.MOUNT_ATTR_RDONLY})
 	}
 	mounts = append(mounts, h.users...)
-	slices.SortStableFunc(mounts, byTarget)
+	slices.SortStableFunc(mounts, rootfs.ByTarget)
 
 	// Files cannot be renamed across mounts, so the command's directories are in one. This process and the node
 	// use their paths, so the command must not replace them with links. The kernel refuses that for a directory
 	// on which something is mounted, even if another mount covers it.
 	for _, dir := range []string{b.parent, b.workDir, b.home, b.parent} {
-		mounts = append(mounts, mount{source: dir, target: dir})
+		mounts = append(mounts, rootfs.Mount{Source: dir, Target: dir})
 	}
 	return mounts, nil
 }
@@ -210,7 +200,7 @@ func (p *Policy) devices() []string {
 }
 
 // newView builds the root directory of a command.
-func (h *Helper) newView(b *Box) (*view, error) {
+func (h *Helper) newView(b *Box) (*rootfs.View, error) {
 	mounts, err := h.mountsOf(b)
 	if err != nil {
 		return nil, err
@@ -219,32 +209,32 @@ func (h *Helper) newView(b *Box) (*view, error) {
 		return h.newImageView(b, mounts)
 	}
 	var shared []mountedFile
-	var own []mount
+	var own []rootfs.Mount
 	for _, m := range mounts { // a mount cannot be shared if one of the command's own would cover it
-		isCovered := slices.ContainsFunc(own, func(o mount) bool { return pathset.Within(m.target, o.target) })
-		if m.flags&unix.MOUNT_ATTR_RDONLY == 0 || isCovered {
+		isCovered := slices.ContainsFunc(own, func(o rootfs.Mount) bool { return pathset.Within(m.Target, o.Target) })
+		if m.Flags&unix.MOUNT_ATTR_RDONLY == 0 || isCovered {
 			own = append(own, m)
 			continue
 		}
 		var st unix.Stat_t
-		_ = unix.Lstat(m.source, &st) // a missing source has no identity
+		_ = unix.Lstat(m.Source, &st) // a missing source has no identity
 		shared = append(shared, mountedFile{m, st.Dev, st.Ino})
 	}
 	if err := h.updateBase(shared); err != nil {
 		return nil, err
 	}
-	v, err := h.base.clone(filepath.Join(h.dir, "root"))
+	v, err := h.base.Clone(filepath.Join(h.dir, "root"))
 	if err != nil {
 		return nil, err
 	}
-	err = v.seal()
+	err = v.Seal()
 	for _, m := range own {
 		if err == nil {
-			err = v.add(m)
+			err = v.Add(m)
 		}
 	}
 	if err != nil {
-		v.close()
+		v.Close()
 		return nil, err
 	}
 	return v, nil
@@ -255,22 +245,33 @@ func (h *Helper) updateBase(mounts []mountedFile) (err error) {
 	if h.base != nil && slices.Equal(mounts, h.baseMounts) {
 		return nil
 	}
-	h.base.close()
-	if h.base, err = newView(filepath.Join(h.dir, "base")); err != nil {
+	h.base.Close()
+	if h.base, err = rootfs.NewView(filepath.Join(h.dir, "base")); err != nil {
 		h.base = nil
 		return err
 	}
-	h.base.backing, h.baseMounts = h.split, nil
+	h.base.Backing, h.baseMounts = h.split, nil
 	for _, m := range mounts {
-		if err := h.base.add(m.mount); err != nil {
+		if err := h.base.Add(m.Mount); err != nil {
 			return err
 		}
 	}
-	for path, target := range standardLinks {
-		if err := h.base.link(path, target); err != nil {
+	for path, target := range rootfs.StandardLinks {
+		if err := h.base.Link(path, target); err != nil {
 			return err
 		}
 	}
 	h.baseMounts = mounts
 	return nil
+}
+
+// newImageView builds the root directory of a command with an image.
+func (h *Helper) newImageView(b *Box, mounts []rootfs.Mount) (*rootfs.View, error) {
+	h.layer.Dir = LayerDir(b.parent)
+	if b.policy.Confines() { // it can write to their parent
+		for _, dir := range overlay.WriteDirs(b.parent) {
+			mounts = append(mounts, rootfs.Mount{Source: dir, Target: dir, Flags: unix.MOUNT_ATTR_RDONLY})
+		}
+	}
+	return b.layout.Root.NewView(filepath.Join(h.dir, "root"), b.parent, &h.layer, mounts, b.policy.Network)
 }

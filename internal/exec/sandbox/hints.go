@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/meshnode/meshnode/internal/exec/sandbox/pathset"
+	"github.com/meshnode/meshnode/internal/exec/sandbox/rootfs"
 )
 
 // The kernel reports denials only to the system's audit log, so hints rest on what a command has printed.
@@ -50,8 +51,8 @@ func (p *Policy) serverRemedy() string {
 
 // pathHint explains the last error in a command's standard error that the policy may have caused. It never
 // looks at the disk, so it reveals nothing about the paths that it names.
-func (p *Policy) pathHint(stderr string, own []string, l *Layout) (hint string) {
-	mounts := l.readOnlyTrees()
+func (p *Policy) pathHint(stderr string, own []string, l *rootfs.Layout) (hint string) {
+	mounts := l.ReadOnlyTrees()
 	for _, line := range slices.Backward(strings.Split(stderr, "\n")) {
 		if m := notExecutableText.FindStringSubmatch(line); m != nil {
 			return fmt.Sprintf(chmodHint, m[1])
@@ -85,14 +86,4 @@ func (p *Policy) pathHint(stderr string, own []string, l *Layout) (hint string) 
 		}
 	}
 	return hint
-}
-
-// readOnlyTrees returns the paths of the trees that the command cannot write.
-func (l *Layout) readOnlyTrees() (paths []string) {
-	for _, p := range l.Places {
-		if p.Tree > 0 && p.ReadOnly {
-			paths = append(paths, p.Path)
-		}
-	}
-	return paths
 }

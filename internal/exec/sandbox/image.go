@@ -7,18 +7,6 @@ import (
 	"github.com/meshnode/meshnode/internal/exec/sandbox/pathset"
 )
 
-// Root replaces the machine's programs and settings with an image. The command's writes to it vanish. A Box
-// needs a policy from [Policy.ForImage] for that.
-type Root struct {
-	Image string   // the local directory, which stays as it is
-	Home  string   // the user's home in the password database
-	Dirs  []string // directories to create, if the image allows that
-	// Shared lists the paths of the machine that a command without confinement gets too.
-	Shared []string
-	// Files maps paths to the local files that appear there, read-only.
-	Files map[string]string
-}
-
 // ForImage returns the policy for a command with a Root. It lacks the machine's programs and settings. For a nil
 // policy, the result confines nothing, and only gives the helper the namespaces in which it can mount.
 func (p *Policy) ForImage() *Policy {
@@ -46,11 +34,3 @@ func (p *Policy) Confines() bool { return p != nil && !p.Unconfined }
 
 // MayRead reports whether the command may read a path without links. With a nil policy it may.
 func (p *Policy) MayRead(path string) bool { return !p.Confines() || p.readable(path) }
-
-// provider names the origin of the command's root directory in messages.
-func (l *Layout) provider() string {
-	if l.Root != nil {
-		return "image"
-	}
-	return "node"
-}

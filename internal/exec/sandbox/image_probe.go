@@ -11,6 +11,7 @@ import (
 	"sync"
 	"syscall"
 
+	"github.com/meshnode/meshnode/internal/exec/sandbox/rootfs"
 	"github.com/meshnode/meshnode/internal/sys/filetree"
 )
 
@@ -48,8 +49,8 @@ func ProbeImages(dir string, confined bool) error {
 		(&Policy{Layers: layers, Network: true}).Isolate(attr)
 	}
 	staging := filepath.Join(dir, "image-probe")
-	l := &Layout{Staging: staging, Root: &Root{Image: filepath.Join(staging, "empty"), Home: "/"}}
-	l.Places = []Place{{Path: "/srv/place"}}           // shows whether the image's directories can be written
+	l := &rootfs.Layout{Staging: staging, Root: &rootfs.Root{Image: filepath.Join(staging, "empty"), Home: "/"}}
+	l.Places = []rootfs.Place{{Path: "/srv/place"}}    // shows whether the image's directories can be written
 	defer func() { _ = filetree.RemoveAll(staging) }() // the next probe tries again
 	if err := errors.Join(filetree.RemoveAll(staging), os.MkdirAll(filepath.Join(l.Root.Image, "srv"), 0o700)); err != nil {
 		return err

@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/meshnode/meshnode/internal/exec/sandbox/rootfs"
 	"github.com/meshnode/meshnode/internal/sys/proc"
 )
 
@@ -41,7 +42,7 @@ func (b *Box) serveJoins() {
 // command must have a SysProcAttr, and the directory and the environment that StartPlaced was given.
 //
 // A program with threads cannot enter a user namespace, so cmd only gets the root directory of the process.
-func JoinPlaced(cmd *exec.Cmd, pid int, l *Layout, p *Placement) error {
+func JoinPlaced(cmd *exec.Cmd, pid int, l *rootfs.Layout, p *rootfs.Placement) error {
 	if len(p.Placed) == 0 {
 		return cmd.Start()
 	}
@@ -50,7 +51,7 @@ func JoinPlaced(cmd *exec.Cmd, pid int, l *Layout, p *Placement) error {
 		return fmt.Errorf("opening the task's root directory: %w", err)
 	}
 	defer root.Close()
-	l.adjust(p, &cmd.Dir, &cmd.Env)
+	l.Adjust(p, &cmd.Dir, &cmd.Env)
 	cmd.SysProcAttr.Chroot = fmt.Sprintf("/proc/self/fd/%d", root.Fd())
 	if os.Geteuid() != 0 { // chroot takes a capability, which the program then lacks
 		cmd.SysProcAttr.Cloneflags |= unix.CLONE_NEWUSER

@@ -8,6 +8,8 @@ import (
 	"unsafe"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/meshnode/meshnode/internal/exec/sandbox/rootfs"
 )
 
 // Sets of Landlock's access rights.
@@ -101,7 +103,7 @@ func (r *ruleset) allowOwnProgram(p *Policy) error {
 // allow grants access to a file, or to everything below a directory. It does not follow symbolic
 // links, because an earlier command may have created one to widen a later command's access.
 func (r *ruleset) allow(path string, access uint64) error {
-	fd, kind, err := openGranted(path)
+	fd, kind, err := rootfs.OpenGranted(path)
 	if fd < 0 {
 		return err
 	}

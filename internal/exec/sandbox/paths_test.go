@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/meshnode/meshnode/internal/exec/sandbox/pathset"
+	"github.com/meshnode/meshnode/internal/exec/sandbox/rootfs"
 	"github.com/meshnode/meshnode/internal/exec/sandbox/toolchain"
 	"github.com/meshnode/meshnode/internal/testkit/needs"
 )
@@ -249,7 +250,7 @@ func TestAllowGPUs(t *testing.T) {
 }
 
 func TestPathHint(t *testing.T) {
-	l := &Layout{}
+	l := &rootfs.Layout{}
 	l.AddTree("/mnt", nil, true)
 	p := &Policy{Layers: Layers{Namespaces: true}, Read: []string{"/bin", "/etc"}, Hidden: []string{"/etc/shadow"}, Write: []string{"/scratch"}}
 	for stderr, want := range map[string]string{

@@ -16,6 +16,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/meshnode/meshnode/internal/exec/sandbox/pathset"
+	"github.com/meshnode/meshnode/internal/exec/sandbox/rootfs"
 )
 
 // With these variables, tests imitate systems that have an older version of Landlock, or no namespaces.
@@ -141,12 +142,12 @@ func init() {
 		return
 	}
 	err := setUpNamespaces(&Policy{Layers: Layers{Namespaces: true}})
-	var v *view
+	var v *rootfs.View
 	if err == nil {
-		v, err = newView("/dev")
+		v, err = rootfs.NewView("/dev")
 	}
 	if err == nil {
-		err = cmp.Or(v.add(mount{source: "/proc", target: "/proc", flags: unix.MOUNT_ATTR_RDONLY}), v.seal(), v.enter())
+		err = cmp.Or(v.Add(rootfs.Mount{Source: "/proc", Target: "/proc", Flags: unix.MOUNT_ATTR_RDONLY}), v.Seal(), v.Enter())
 	}
 	if err != nil {
 		fmt.Print(err)

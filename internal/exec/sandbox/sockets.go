@@ -95,7 +95,7 @@ func (s *supervisor) connectToPath(c *call, fd int, path string) error {
 	switch {
 	case t.err != nil:
 		return t.err
-	case t.within(s.box.view.pathsOf(s.box.policy.Sockets)):
+	case t.within(s.box.view.PathsOf(s.box.policy.Sockets)):
 		s.usedNode.Store(true)
 	case !s.box.owns(t): // the paths that the owner added may hold the sockets of unconfined programs
 		return unix.EACCES

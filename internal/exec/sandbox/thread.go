@@ -8,6 +8,8 @@ import (
 	"runtime"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/meshnode/meshnode/internal/exec/sandbox/rootfs"
 )
 
 // onOwnThread calls f in a new goroutine, on a thread that runs nothing else and exits when f
@@ -46,8 +48,8 @@ func afterSetUp(setUp, f func() error) error {
 
 // restrictThread limits the calling thread's access to files, and drops its capabilities. The view and the
 // rules may be nil.
-func restrictThread(v *view, rules *ruleset) error {
-	if err := v.enter(); err != nil {
+func restrictThread(v *rootfs.View, rules *ruleset) error {
+	if err := v.Enter(); err != nil {
 		return err
 	}
 	// With no_new_privs, not even user 0 regains capabilities when it runs a program.

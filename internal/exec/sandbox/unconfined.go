@@ -17,6 +17,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/meshnode/meshnode/internal/exec/sandbox/overlay"
+	"github.com/meshnode/meshnode/internal/exec/sandbox/rootfs"
 )
 
 // A command without a sandbox gets its places from a stage: this program, started in a mount namespace of its
@@ -30,27 +31,27 @@ const stageName = "meshnode-places"
 const statusNotStarted = 126
 
 type stageRequest struct {
-	Layout    Layout
+	Layout    rootfs.Layout
 	Path, Dir string
 	Args, Env []string
 }
 
 type stageReply struct {
-	Placement Placement
+	Placement rootfs.Placement
 	Failure   string // if set, the stage exits without starting the command
 }
 
 // StartPlaced starts a command that is not confined, with as many of its places as this system allows. It returns
 // the process, which takes the place of cmd. The streams of cmd must be files or nil.
-func StartPlaced(cmd *exec.Cmd, l *Layout) (*exec.Cmd, Placement, error) {
-	needsMount := func(p Place) bool { return !p.Own.IsAt(p.Path) }
+func StartPlaced(cmd *exec.Cmd, l *rootfs.Layout) (*exec.Cmd, rootfs.Placement, error) {
+	needsMount := func(p rootfs.Place) bool { return !p.Own.IsAt(p.Path) }
 	if cmd.Err != nil || l.Root == nil && !slices.ContainsFunc(l.Places, needsMount) {
-		return cmd, Placement{}, cmd.Start()
+		return cmd, rootfs.Placement{}, cmd.Start()
 	}
 	stage, placement, err := startStage(cmd, l, StageAttributes(cmd.SysProcAttr))
 	if err != nil {
-		placement = l.refuseAll(err.Error())
-		if len(l.trees) > 0 || l.Root != nil {
+		placement = l.RefuseAll(err.Error())
+		if len(l.Trees()) > 0 || l.Root != nil {
 			return cmd, placement, err
 		}
 		return cmd, placement, cmd.Start()
@@ -59,27 +60,27 @@ func StartPlaced(cmd *exec.Cmd, l *Layout) (*exec.Cmd, Placement, error) {
 }
 
 // startStage starts cmd through a stage with the given namespaces. After an error, cmd has not run.
-func startStage(cmd *exec.Cmd, l *Layout, attr *syscall.SysProcAttr) (*exec.Cmd, Placement, error) {
+func startStage(cmd *exec.Cmd, l *rootfs.Layout, attr *syscall.SysProcAttr) (*exec.Cmd, rootfs.Placement, error) {
 	if l.Root != nil {
 		allowOverlays(attr)
 	}
 	if os.Getenv(noNamespacesVar) != "" {
-		return nil, Placement{}, errNoNamespaces(errors.New(noNamespacesVar + " is set"))
+		return nil, rootfs.Placement{}, errNoNamespaces(errors.New(noNamespacesVar + " is set"))
 	}
 	pair, err := unix.Socketpair(unix.AF_UNIX, unix.SOCK_STREAM|unix.SOCK_CLOEXEC, 0)
 	if err != nil {
-		return nil, Placement{}, err
+		return nil, rootfs.Placement{}, err
 	}
 	ours, theirs := os.NewFile(uintptr(pair[0]), "stage"), os.NewFile(uintptr(pair[1]), "parent")
 	defer ours.Close()
 	stage := &exec.Cmd{
 		Path: "/proc/self/exe", Args: []string{stageName}, Env: []string{}, SysProcAttr: attr,
-		Stdin: cmd.Stdin, Stdout: cmd.Stdout, Stderr: cmd.Stderr, ExtraFiles: append([]*os.File{theirs}, l.trees...),
+		Stdin: cmd.Stdin, Stdout: cmd.Stdout, Stderr: cmd.Stderr, ExtraFiles: append([]*os.File{theirs}, l.Trees()...),
 	}
 	err = stage.Start()
 	theirs.Close()
 	if err != nil {
-		return nil, Placement{}, errNoNamespaces(cmp.Or(errors.Unwrap(err), err))
+		return nil, rootfs.Placement{}, errNoNamespaces(cmp.Or(errors.Unwrap(err), err))
 	}
 	var reply stageReply
 	err = gob.NewEncoder(ours).Encode(stageRequest{Layout: *l, Path: cmd.Path, Dir: cmd.Dir, Args: cmd.Args, Env: cmd.Environ()})
@@ -92,9 +93,9 @@ func startStage(cmd *exec.Cmd, l *Layout, attr *syscall.SysProcAttr) (*exec.Cmd,
 	_ = stage.Process.Kill()
 	_ = stage.Wait() // the reply has the reason
 	if err != nil {
-		return nil, Placement{}, fmt.Errorf("the node could not prepare its mounts (%w)", err)
+		return nil, rootfs.Placement{}, fmt.Errorf("the node could not prepare its mounts (%w)", err)
 	}
-	return nil, Placement{}, errors.New(reply.Failure)
+	return nil, rootfs.Placement{}, errors.New(reply.Failure)
 }
 
 // NamespaceRemedy says what would let this user create namespaces on this machine.
@@ -126,7 +127,7 @@ func runStage() {
 	var reply stageReply
 	err := gob.NewDecoder(parent).Decode(&r)
 	if err == nil {
-		r.Layout.inheritTrees(parentFD + 1)
+		r.Layout.InheritTrees(parentFD + 1)
 		reply.Placement, err = r.prepare()
 	}
 	if err != nil {
@@ -140,49 +141,49 @@ func runStage() {
 }
 
 // prepare gives this process the root directory, the working directory and the rights of the command.
-func (r *stageRequest) prepare() (Placement, error) {
+func (r *stageRequest) prepare() (rootfs.Placement, error) {
 	if err := keepMountsPrivate(); err != nil {
-		return Placement{}, err
+		return rootfs.Placement{}, err
 	}
 	l := &r.Layout
-	g := &grafter{layout: l, root: filepath.Join(l.Staging, "root")}
-	if err := g.mountRoot(); err != nil {
-		return Placement{}, err
+	g := &rootfs.Grafter{Layout: l, Root: filepath.Join(l.Staging, "root")}
+	if err := mountRoot(g); err != nil {
+		return rootfs.Placement{}, err
 	}
 	for _, variable := range r.Env {
 		if path, ok := strings.CutPrefix(variable, "PATH="); ok {
-			g.offered = filepath.SplitList(path)
+			g.Offered = filepath.SplitList(path)
 		}
 	}
-	placement, err := g.graft()
-	if err = cmp.Or(err, l.missingTree(placement)); err != nil {
-		return Placement{}, err
+	placement, err := g.Graft()
+	if err = cmp.Or(err, l.MissingTree(placement)); err != nil {
+		return rootfs.Placement{}, err
 	}
-	l.adjust(&placement, &r.Dir, &r.Env)
-	if err := changeRoot(g.root); err != nil {
-		return Placement{}, err
+	l.Adjust(&placement, &r.Dir, &r.Env)
+	if err := changeRoot(g.Root); err != nil {
+		return rootfs.Placement{}, err
 	}
 	if os.Geteuid() != 0 {
 		if err := dropCapabilities(); err != nil {
-			return Placement{}, err
+			return rootfs.Placement{}, err
 		}
 	}
 	return placement, os.Chdir(r.Dir)
 }
 
 // mountRoot mounts the tree to which a stage adds places: the layout's image, or else the machine's root.
-func (g *grafter) mountRoot() error {
-	if err := os.MkdirAll(g.root, 0o700); err != nil {
+func mountRoot(g *rootfs.Grafter) error {
+	if err := os.MkdirAll(g.Root, 0o700); err != nil {
 		return err
 	}
-	if root := g.layout.Root; root != nil {
-		g.own = []string{"/"}
-		layer := &overlay.Layer{Dir: filepath.Join(g.layout.Staging, "layer")}
-		mounts := slices.SortedFunc(slices.Values(root.mounts(false)), byTarget)
-		_, err := root.newView(g.root, g.layout.Staging, layer, mounts, true)
+	if root := g.Layout.Root; root != nil {
+		g.Own = []string{"/"}
+		layer := &overlay.Layer{Dir: filepath.Join(g.Layout.Staging, "layer")}
+		mounts := slices.SortedFunc(slices.Values(root.Mounts(false)), rootfs.ByTarget)
+		_, err := root.NewView(g.Root, g.Layout.Staging, layer, mounts, true)
 		return err
 	}
-	if err := bind(unix.AT_FDCWD, "/", g.root); err != nil {
+	if err := rootfs.Bind(unix.AT_FDCWD, "/", g.Root); err != nil {
 		return errNoNamespaces(err)
 	}
 	return nil

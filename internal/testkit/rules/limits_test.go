@@ -58,7 +58,7 @@ var limitConstants = map[string]string{
 	"Names of one kind that a job records as left out":                       "protocol.MaxOmittedNames",
 	"Sealed variables of a job":                                              "protocol.MaxSealedEnv",
 	"Paths of one command that appear as they do for its submitter":          "shellcmd.MaxPlaces",
-	"Entries of a worker's directory in which such a path is missing":        "sandbox.maxShadowed",
+	"Entries of a worker's directory in which such a path is missing":        "rootfs.maxShadowed",
 	"Objects that one URL selects":                                           "remote.MaxObjects",
 	"One secret":                                                             "protocol.MaxSecret",
 	"Secrets stored on a node":                                               "secret.MaxStored",

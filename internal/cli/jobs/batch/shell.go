@@ -21,6 +21,7 @@ import (
 	"github.com/meshnode/meshnode/internal/exec/command"
 	"github.com/meshnode/meshnode/internal/exec/envspec"
 	"github.com/meshnode/meshnode/internal/exec/sandbox"
+	"github.com/meshnode/meshnode/internal/exec/sandbox/rootfs"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
 	"github.com/meshnode/meshnode/internal/exec/task"
@@ -100,7 +101,7 @@ func Shell(ctx context.Context, c *localapi.Client, job protocol.CID, o ShellOpt
 // rebuild fills root, and returns the task's command, a shell without arguments that has the task's working
 // directory and environment, and its places. Temp receives files that are not part of the directory.
 func rebuild(ctx context.Context, c *localapi.Client, job protocol.CID, t api.CommandTask, img *command.Image, temp, root string) (
-	e *shellcmd.Command, cmd *exec.Cmd, layout sandbox.Layout, err error,
+	e *shellcmd.Command, cmd *exec.Cmd, layout rootfs.Layout, err error,
 ) {
 	setup := command.Setup{Slots: t.Cores, Image: img}
 	if t.Script {
@@ -197,7 +198,7 @@ func introduce(stderr io.Writer, t api.CommandTask, e *shellcmd.Command, dir str
 }
 
 // runAttached runs a process on this one's standard streams.
-func runAttached(cmd *exec.Cmd, layout *sandbox.Layout, stderr io.Writer) error {
+func runAttached(cmd *exec.Cmd, layout *rootfs.Layout, stderr io.Writer) error {
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = os.Stdin, os.Stdout, os.Stderr
 	signals := make(chan os.Signal, 1)
 	signal.Notify(signals, os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)

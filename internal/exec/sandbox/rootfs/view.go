@@ -1,6 +1,6 @@
 //go:build linux && (amd64 || arm64)
 
-package sandbox
+package rootfs
 
 import (
 	"cmp"
@@ -13,43 +13,43 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// view is a tree of mounts in which paths of the machine appear under their own names. Building it never
+// View is a tree of mounts in which paths of the machine appear under their own names. Building it never
 // follows a symbolic link, because an earlier command may have created one to widen a later command's access.
-type view struct {
-	dir  string // where it is mounted
+type View struct {
+	Dir  string // where it is mounted
 	root int    // a descriptor of dir
-	// backing, if set, is a view of which this one has read-only copies. Missing mount points are created there.
-	backing *view
-	covered bool   // see coverProc
+	// Backing, if set, is a view of which this one has read-only copies. Missing mount points are created there.
+	Backing *View
+	covered bool   // see CoverProc
 	moves   []move // for an image, the mounts that are not inside others
 }
 
-// mount makes source and everything that is mounted below it appear at target.
-type mount struct {
-	source, target string
-	flags          uint64 // MOUNT_ATTR_*
-	noDevices      bool   // devices below source cannot be opened
+// Mount makes source and everything that is mounted below it appear at target.
+type Mount struct {
+	Source, Target string
+	Flags          uint64 // MOUNT_ATTR_*
+	NoDevices      bool   // devices below source cannot be opened
 }
 
-// mountMemory mounts an empty file system on a directory.
-func mountMemory(dir string) error {
+// MountMemory mounts an empty file system on a directory.
+func MountMemory(dir string) error {
 	return os.NewSyscallError("mount", unix.Mount("tmpfs", dir, "tmpfs", unix.MS_NOSUID|unix.MS_NODEV, "mode=755"))
 }
 
-// newView returns an empty view at dir, whose parent must exist.
-func newView(dir string) (*view, error) {
+// NewView returns an empty view at dir, whose parent must exist.
+func NewView(dir string) (*View, error) {
 	if err := os.Mkdir(dir, 0o700); err != nil && !errors.Is(err, fs.ErrExist) {
 		return nil, err
 	}
-	if err := mountMemory(dir); err != nil {
+	if err := MountMemory(dir); err != nil {
 		return nil, err
 	}
 	root, err := openExactly(unix.AT_FDCWD, dir)
-	return &view{dir: dir, root: root}, err
+	return &View{Dir: dir, root: root}, err
 }
 
-// clone returns a view at dir with copies of v's mounts, and with v as its backing.
-func (v *view) clone(dir string) (*view, error) {
+// Clone returns a view at dir with copies of v's mounts, and with v as its backing.
+func (v *View) Clone(dir string) (*View, error) {
 	if err := os.Mkdir(dir, 0o700); err != nil && !errors.Is(err, fs.ErrExist) {
 		return nil, err
 	}
@@ -61,7 +61,7 @@ func (v *view) clone(dir string) (*view, error) {
 		_ = unix.Close(tree)
 		return nil, os.NewSyscallError("move_mount", err)
 	}
-	return &view{dir: dir, root: tree, backing: v}, nil
+	return &View{Dir: dir, root: tree, Backing: v}, nil
 }
 
 // openExactly opens a path with O_PATH, and follows no link. If its last element is one, it opens that.
@@ -69,15 +69,15 @@ func openExactly(dir int, path string) (int, error) {
 	return unix.Openat2(dir, path, &unix.OpenHow{Flags: unix.O_PATH | unix.O_NOFOLLOW | unix.O_CLOEXEC, Resolve: unix.RESOLVE_NO_SYMLINKS})
 }
 
-// mountID returns the ID of the mount that holds a path below dir, or dir itself if the path is empty.
-func mountID(dir int, path string) (uint64, error) {
+// MountID returns the ID of the mount that holds a path below dir, or dir itself if the path is empty.
+func MountID(dir int, path string) (uint64, error) {
 	var st unix.Statx_t
 	err := unix.Statx(dir, path, unix.AT_EMPTY_PATH|unix.AT_SYMLINK_NOFOLLOW, unix.STATX_MNT_ID, &st)
 	return st.Mnt_id, os.NewSyscallError("statx", err)
 }
 
-// openGranted opens a path of a policy and returns its type. The descriptor is -1 if the path grants nothing.
-func openGranted(path string) (fd int, kind uint32, err error) {
+// OpenGranted opens a path of a policy and returns its type. The descriptor is -1 if the path grants nothing.
+func OpenGranted(path string) (fd int, kind uint32, err error) {
 	switch fd, err = openExactly(unix.AT_FDCWD, path); err {
 	case nil:
 	case unix.ENOENT, unix.ENOTDIR, unix.ELOOP, unix.EACCES:
@@ -93,30 +93,30 @@ func openGranted(path string) (fd int, kind uint32, err error) {
 	return fd, st.Mode & unix.S_IFMT, nil
 }
 
-// add makes a mount. A source that is a symbolic link is copied instead, and a missing one is skipped.
-func (v *view) add(m mount) (err error) {
+// Add makes a mount. A source that is a symbolic link is copied instead, and a missing one is skipped.
+func (v *View) Add(m Mount) (err error) {
 	defer func() {
 		if err != nil {
-			err = fmt.Errorf("mounting %s: %w", m.target, err)
+			err = fmt.Errorf("mounting %s: %w", m.Target, err)
 		}
 	}()
-	source, kind, err := openGranted(m.source)
+	source, kind, err := OpenGranted(m.Source)
 	if source < 0 {
 		return err
 	}
 	defer unix.Close(source)
 	create := func(dir int, name string) error { return unix.Mknodat(dir, name, unix.S_IFREG, 0) }
 	// Mounts that the machine makes later would not be read-only, so they must not propagate.
-	attributes := unix.MountAttr{Attr_set: m.flags | unix.MOUNT_ATTR_NOSUID, Propagation: unix.MS_PRIVATE}
+	attributes := unix.MountAttr{Attr_set: m.Flags | unix.MOUNT_ATTR_NOSUID, Propagation: unix.MS_PRIVATE}
 	switch kind {
 	case unix.S_IFLNK:
-		if target, err := os.Readlink(m.source); err == nil {
-			return v.link(m.target, target)
+		if target, err := os.Readlink(m.Source); err == nil {
+			return v.Link(m.Target, target)
 		}
 		return nil // it has just been removed
 	case unix.S_IFDIR:
 		create = makeDir
-		if m.noDevices {
+		if m.NoDevices {
 			attributes.Attr_set |= unix.MOUNT_ATTR_NODEV
 		}
 	}
@@ -128,7 +128,7 @@ func (v *view) add(m mount) (err error) {
 	if err := unix.MountSetattr(tree, "", unix.AT_RECURSIVE|unix.AT_EMPTY_PATH, &attributes); err != nil {
 		return err
 	}
-	point, err := v.ensure(m.target, create)
+	point, err := v.ensure(m.Target, create)
 	if err != nil {
 		return err
 	}
@@ -138,8 +138,8 @@ func (v *view) add(m mount) (err error) {
 
 func makeDir(dir int, name string) error { return unix.Mkdirat(dir, name, 0o755) }
 
-// link creates a symbolic link, unless the path exists.
-func (v *view) link(path, target string) error {
+// Link creates a symbolic link, unless the path exists.
+func (v *View) Link(path, target string) error {
 	fd, err := v.ensure(path, func(dir int, name string) error { return unix.Symlinkat(target, dir, name) })
 	if err != nil {
 		return err
@@ -148,7 +148,7 @@ func (v *view) link(path, target string) error {
 }
 
 // ensure opens a path in the view. If it is missing, ensure creates its parents and calls create.
-func (v *view) ensure(path string, create func(dir int, name string) error) (int, error) {
+func (v *View) ensure(path string, create func(dir int, name string) error) (int, error) {
 	if fd, err := openExactly(v.root, "."+path); err != unix.ENOENT {
 		return fd, err
 	}
@@ -158,7 +158,7 @@ func (v *view) ensure(path string, create func(dir int, name string) error) (int
 	}
 	defer unix.Close(parent)
 	if err = create(parent, filepath.Base(path)); err == unix.EROFS {
-		for backing := v.backing; backing != nil; backing = backing.backing { // the parent may be a copy of any
+		for backing := v.Backing; backing != nil; backing = backing.Backing { // the parent may be a copy of any
 			if fd, failed := backing.ensure(path, create); failed == nil {
 				err = unix.Close(fd)
 			}
@@ -170,20 +170,20 @@ func (v *view) ensure(path string, create func(dir int, name string) error) (int
 	return openExactly(v.root, "."+path)
 }
 
-// seal makes the directories that hold the mount points read-only.
-func (v *view) seal() error {
+// Seal makes the directories that hold the mount points read-only.
+func (v *View) Seal() error {
 	return unix.MountSetattr(v.root, "", unix.AT_EMPTY_PATH, &unix.MountAttr{Attr_set: unix.MOUNT_ATTR_RDONLY})
 }
 
-// coverProc hides /proc, or shows it again. A nil view changes nothing.
-func (v *view) coverProc(cover bool) (err error) {
+// CoverProc hides /proc, or shows it again. A nil view changes nothing.
+func (v *View) CoverProc(cover bool) (err error) {
 	switch {
 	case v == nil || v.covered == cover:
 		return nil
 	case cover:
-		err = mountMemory(v.dir + "/proc")
+		err = MountMemory(v.Dir + "/proc")
 	default:
-		err = unix.Unmount(v.dir+"/proc", unix.MNT_DETACH)
+		err = unix.Unmount(v.Dir+"/proc", unix.MNT_DETACH)
 	}
 	if err == nil {
 		v.covered = cover
@@ -191,23 +191,23 @@ func (v *view) coverProc(cover bool) (err error) {
 	return err
 }
 
-// enter makes the view the root directory of the calling thread. Only a capability could undo that. A nil view
+// Enter makes the view the root directory of the calling thread. Only a capability could undo that. A nil view
 // changes nothing.
-func (v *view) enter() error {
+func (v *View) Enter() error {
 	if v == nil {
 		return nil
 	}
 	if err := unix.Unshare(unix.CLONE_FS); err != nil {
 		return os.NewSyscallError("unshare", err)
 	}
-	return os.NewSyscallError("chroot", cmp.Or(unix.Chroot(v.dir), unix.Chdir("/")))
+	return os.NewSyscallError("chroot", cmp.Or(unix.Chroot(v.Dir), unix.Chdir("/")))
 }
 
-// close unmounts the view, which may be nil.
-func (v *view) close() {
+// Close unmounts the view, which may be nil.
+func (v *View) Close() {
 	if v != nil {
 		_ = unix.Close(v.root)
-		for unix.Unmount(v.dir, unix.MNT_DETACH) == nil { // a shadow may cover it
+		for unix.Unmount(v.Dir, unix.MNT_DETACH) == nil { // a shadow may cover it
 		}
 	}
 }

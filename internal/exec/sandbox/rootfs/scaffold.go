@@ -1,6 +1,6 @@
 //go:build linux && (amd64 || arm64)
 
-package sandbox
+package rootfs
 
 import (
 	"errors"
@@ -24,13 +24,13 @@ import (
 const maxShadowed = 4096
 
 // makeEntry creates the parents of target below the directory existing, and then calls create for it.
-func (g *grafter) makeEntry(existing, target string, create func(local string) error) error {
-	dir, isOwn := g.openInMountOf(existing, g.own)
+func (g *Grafter) makeEntry(existing, target string, create func(local string) error) error {
+	dir, isOwn := g.openInMountOf(existing, g.Own)
 	if !isOwn {
 		if err := g.shadow(existing); err != nil {
 			return err
 		}
-		if dir, isOwn = g.openInMountOf(existing, g.own); !isOwn {
+		if dir, isOwn = g.openInMountOf(existing, g.Own); !isOwn {
 			return fmt.Errorf("%s has moved", existing)
 		}
 	}
@@ -61,14 +61,14 @@ func createEmpty(local string, isDir bool) error {
 }
 
 // openInMountOf opens a directory without links, if it is in the mount at one of some paths.
-func (g *grafter) openInMountOf(dir string, points []string) (fd int, found bool) {
+func (g *Grafter) openInMountOf(dir string, points []string) (fd int, found bool) {
 	fd, err := openExactly(unix.AT_FDCWD, g.local(dir))
 	if err != nil {
 		return -1, false
 	}
-	id, err := mountID(fd, "")
+	id, err := MountID(fd, "")
 	isItsMount := func(point string) bool {
-		other, err := mountAt(g.local(point))
+		other, err := MountAt(g.local(point))
 		return err == nil && other == id
 	}
 	if err != nil || !slices.ContainsFunc(points, isItsMount) {
@@ -79,7 +79,7 @@ func (g *grafter) openInMountOf(dir string, points []string) (fd int, found bool
 }
 
 // inMountOf reports whether a directory is in the mount at one of some paths.
-func (g *grafter) inMountOf(dir string, points []string) bool {
+func (g *Grafter) inMountOf(dir string, points []string) bool {
 	fd, found := g.openInMountOf(dir, points)
 	if found {
 		_ = unix.Close(fd)
@@ -87,9 +87,9 @@ func (g *grafter) inMountOf(dir string, points []string) bool {
 	return found
 }
 
-// mountAt returns the ID of the mount at a local path. It fails if the path has a link or is no mount point, as
+// MountAt returns the ID of the mount at a local path. It fails if the path has a link or is no mount point, as
 // happens when a task moves one of its parents.
-func mountAt(local string) (uint64, error) {
+func MountAt(local string) (uint64, error) {
 	fd, err := openExactly(unix.AT_FDCWD, local)
 	if err != nil {
 		return 0, os.NewSyscallError("openat2", err)
@@ -107,17 +107,17 @@ func mountAt(local string) (uint64, error) {
 
 // addScaffold records a new directory in a scaffold or in a sandbox's /tmp or image. The command's files and
 // home need no record, because what it leaves there is reported anyway.
-func (g *grafter) addScaffold(path string) {
+func (g *Grafter) addScaffold(path string) {
 	parent := filepath.Dir(path)
 	if at := slices.IndexFunc(g.scaffolds, func(s Scaffold) bool { return s.Path == parent }); at >= 0 {
 		g.scaffolds = append(g.scaffolds, Scaffold{Path: path, Local: filepath.Join(g.scaffolds[at].Local, filepath.Base(path))})
-	} else if g.confined && g.inMountOf(parent, g.layout.temporaryMounts()) {
+	} else if g.Confined && g.inMountOf(parent, g.Layout.TemporaryMounts()) {
 		g.scaffolds = append(g.scaffolds, Scaffold{Path: path})
 	}
 }
 
 // shadow covers a directory with one that shows the same entries, and that only this command has.
-func (g *grafter) shadow(dir string) error {
+func (g *Grafter) shadow(dir string) error {
 	original, err := openExactly(unix.AT_FDCWD, g.local(dir))
 	if err != nil {
 		return err
@@ -127,7 +127,7 @@ func (g *grafter) shadow(dir string) error {
 	if err != nil {
 		return err
 	}
-	if g.confined || unix.Access(g.local(dir), unix.W_OK) != nil {
+	if g.Confined || unix.Access(g.local(dir), unix.W_OK) != nil {
 		g.readOnly = append(g.readOnly, dir)
 	}
 	staged, err := g.stage()
@@ -141,7 +141,7 @@ func (g *grafter) shadow(dir string) error {
 	if err := unix.Chmod(staged, st.Mode&0o1777|0o700); err != nil {
 		return err
 	}
-	if err := bind(unix.AT_FDCWD, staged, g.local(dir)); err != nil {
+	if err := Bind(unix.AT_FDCWD, staged, g.local(dir)); err != nil {
 		return err
 	}
 	for _, e := range entries {
@@ -149,18 +149,18 @@ func (g *grafter) shadow(dir string) error {
 			return err
 		}
 	}
-	g.own = append(g.own, dir)
+	g.Own = append(g.Own, dir)
 	g.scaffolds = append(g.scaffolds, Scaffold{Path: dir, Local: staged})
 	return nil
 }
 
 // shadowEntries lists an open directory, or refuses it if a shadow would not work in its place.
-func (g *grafter) shadowEntries(dir string, fd int) ([]fs.DirEntry, error) {
+func (g *Grafter) shadowEntries(dir string, fd int) ([]fs.DirEntry, error) {
 	var system unix.Statfs_t
 	if unix.Fstatfs(fd, &system) == nil && system.Type == unix.AUTOFS_SUPER_MAGIC {
 		return nil, refusef("the node mounts the entries of %s on demand", dir)
 	}
-	if pathset.WithinAny(dir, g.shared) {
+	if pathset.WithinAny(dir, g.Shared) {
 		return nil, refusef("it is missing from %s, which the node's tasks share", dir)
 	}
 	entries, err := os.ReadDir(g.local(dir))
@@ -186,7 +186,7 @@ func mirror(dir int, e fs.DirEntry, local string) error {
 	if err := createEmpty(local, e.IsDir()); err != nil {
 		return err
 	}
-	err := bind(dir, e.Name(), local)
+	err := Bind(dir, e.Name(), local)
 	if errors.Is(err, unix.ENOENT) {
 		return os.Remove(local)
 	}
@@ -195,7 +195,7 @@ func mirror(dir int, e fs.DirEntry, local string) error {
 
 // finishScaffolds makes each shadow as read-only as what it covers, and records the entries of the scaffolds that
 // stay writable.
-func (g *grafter) finishScaffolds() error {
+func (g *Grafter) finishScaffolds() error {
 	for _, dir := range g.readOnly {
 		if err := unix.MountSetattr(unix.AT_FDCWD, g.local(dir), 0, &unix.MountAttr{Attr_set: unix.MOUNT_ATTR_RDONLY}); err != nil {
 			return os.NewSyscallError("mount_setattr", err)
@@ -209,7 +209,7 @@ func (g *grafter) finishScaffolds() error {
 		for _, e := range entries {
 			s.Entries = append(s.Entries, e.Name())
 		}
-		if g.confined {
+		if g.Confined {
 			s.Local = s.Path
 		}
 		g.result.Scaffolds = append(g.result.Scaffolds, s)

@@ -1,6 +1,6 @@
 //go:build linux && (amd64 || arm64)
 
-package sandbox
+package rootfs
 
 import (
 	"cmp"
@@ -17,13 +17,13 @@ import (
 )
 
 var (
-	// vitalDirs hold what programs need to start. No place covers any part of them, except below shmPath.
+	// vitalDirs hold what programs need to start. No place covers any part of them, except below ShmPath.
 	vitalDirs = []string{
 		"/bin", "/sbin", "/lib", "/lib32", "/lib64", "/usr/bin", "/usr/sbin", "/usr/lib", "/usr/lib64", "/usr/libexec",
 		"/etc", "/proc", "/sys", "/dev", "/nix/store",
 	}
 	// commonDirs may hold places, but no place covers all of one.
-	commonDirs = []string{"/usr/local", "/usr/share", "/opt", "/run", "/tmp", "/var/tmp", shmPath}
+	commonDirs = []string{"/usr/local", "/usr/share", "/opt", "/run", "/tmp", "/var/tmp", ShmPath}
 )
 
 // refusal is the reason why one place is left out. After any other error, the whole tree is unusable.
@@ -38,22 +38,22 @@ type rootRefusal struct{ error }
 
 func (r rootRefusal) Unwrap() error { return r.error }
 
-// grafter adds places to a tree of mounts that will be the root directory of one command.
+// Grafter adds places to a tree of mounts that will be the root directory of one command.
 //
 // It creates files only in the command's own directories and in the layout's staging directory. It mounts only
 // the command's own files and what the tree already shows, so the command gains no access. Paths are those of the
 // tree unless they are called local.
-type grafter struct {
-	layout *Layout
-	root   string // the local path of the tree
-	// confined means that the tree is a sandbox's, in which only own and shared are writable.
-	confined bool
-	own      []string // the mounts in which mount points may be created
-	shared   []string // what the sandbox lets all tasks write
-	offered  []string // see Place.Own
-	ownHome  string   // the home directory that the sandbox has made; Layout.Home is the job's choice
+type Grafter struct {
+	Layout *Layout
+	Root   string // the local path of the tree
+	// Confined means that the tree is a sandbox's, in which only Own and Shared are writable.
+	Confined bool
+	Own      []string // the mounts in which mount points may be created
+	Shared   []string // what the sandbox lets all tasks write
+	Offered  []string // see Place.Own
+	OwnHome  string   // the home directory that the sandbox has made; Layout.Home is the job's choice
 
-	sources   map[string]string // the local file of each place that was made, by its path
+	Sources   map[string]string // the local file of each place that was made, by its path
 	staged    int               // entries of the staging directory
 	readOnly  []string          // the shadows to seal
 	scaffolds []Scaffold
@@ -62,13 +62,13 @@ type grafter struct {
 	treeTargets []string // where trees were attached; nothing may be created in those
 }
 
-// graft makes all places that it can.
-func (g *grafter) graft() (Placement, error) {
-	if err := os.MkdirAll(g.layout.Staging, 0o700); err != nil {
+// Graft makes all places that it can.
+func (g *Grafter) Graft() (Placement, error) {
+	if err := os.MkdirAll(g.Layout.Staging, 0o700); err != nil {
 		return Placement{}, err
 	}
-	g.sources = map[string]string{}
-	places := inOrder(g.layout.Places)
+	g.Sources = map[string]string{}
+	places := inOrder(g.Layout.Places)
 	for _, p := range places {
 		err := g.place(p)
 		if reason, refused := errors.AsType[refusal](err); refused {
@@ -84,7 +84,7 @@ func (g *grafter) graft() (Placement, error) {
 		}
 		g.confirm(p.Path)
 	}
-	g.result.Entered = g.layout.canEnter(&g.result)
+	g.result.Entered = g.Layout.canEnter(&g.result)
 	return g.result, g.finishScaffolds()
 }
 
@@ -102,15 +102,15 @@ func inOrder(places []Place) []Place {
 	return append(direct, aliased...)
 }
 
-func (g *grafter) local(path string) string { return filepath.Join(g.root, path) }
+func (g *Grafter) local(path string) string { return filepath.Join(g.Root, path) }
 
 // place makes one place.
-func (g *grafter) place(p Place) error {
+func (g *Grafter) place(p Place) error {
 	existing, target, err := g.resolve(p.Path)
 	if err != nil {
 		return err
 	}
-	if pathset.WithinAny(target, g.treeTargets) || p.Tree == 0 && g.layout.inTree(p.Path) {
+	if pathset.WithinAny(target, g.treeTargets) || p.Tree == 0 && g.Layout.inTree(p.Path) {
 		return rootRefusal{refusal("the job has a mount there")}
 	}
 	exists := existing == target
@@ -118,7 +118,7 @@ func (g *grafter) place(p Place) error {
 		return nil
 	}
 	if exists && p.Source != "" && isSameFile(p.Source, g.local(target)) { // the place of a parent shows it
-		g.sources[p.Path] = p.Source
+		g.Sources[p.Path] = p.Source
 		return nil
 	}
 	if err := g.mayCover(p, target); err != nil {
@@ -127,9 +127,9 @@ func (g *grafter) place(p Place) error {
 	if p.Tree > 0 {
 		return g.placeTree(p, existing, target)
 	}
-	if _, isMade := g.sources[p.AliasOf]; isMade && !exists {
+	if _, isMade := g.Sources[p.AliasOf]; isMade && !exists {
 		if err = g.makeEntry(existing, target, func(local string) error { return os.Symlink(p.AliasOf, local) }); err == nil {
-			g.sources[p.Path] = p.Source
+			g.Sources[p.Path] = p.Source
 		}
 		return err
 	}
@@ -137,7 +137,7 @@ func (g *grafter) place(p Place) error {
 }
 
 // mount mounts a place at target, of which the part existing is there already.
-func (g *grafter) mount(p Place, existing, target string) (err error) {
+func (g *Grafter) mount(p Place, existing, target string) (err error) {
 	exists := existing == target
 	if p.Source == "" {
 		if p.Source, err = g.stage(); err != nil {
@@ -152,7 +152,7 @@ func (g *grafter) mount(p Place, existing, target string) (err error) {
 	if !exists {
 		err = g.makeEntry(existing, target, func(local string) error { return createEmpty(local, isDir) })
 	} else if info, failed := os.Lstat(g.local(target)); failed != nil || info.IsDir() != isDir {
-		err = rootRefusal{refusef("the %s has another kind of file there", g.layout.provider())}
+		err = rootRefusal{refusef("the %s has another kind of file there", g.Layout.provider())}
 	}
 	if err != nil {
 		return err
@@ -160,16 +160,16 @@ func (g *grafter) mount(p Place, existing, target string) (err error) {
 	if exists && p.Own != nil {
 		g.result.Covered = append(g.result.Covered, p.Path)
 	}
-	g.sources[p.Path] = p.Source
+	g.Sources[p.Path] = p.Source
 	if !p.ReadOnly {
-		g.own = append(g.own, target)
+		g.Own = append(g.Own, target)
 	}
 	return attach(tree, g.local(target))
 }
 
 // confirm records a place as made. Through a link of the node, a later place may have covered it.
-func (g *grafter) confirm(path string) {
-	source, made := g.sources[path]
+func (g *Grafter) confirm(path string) {
+	source, made := g.Sources[path]
 	if !made || slices.Contains(g.result.Placed, path) {
 		return
 	}
@@ -183,8 +183,8 @@ func (g *grafter) confirm(path string) {
 
 // resolve follows the links in a path as the command would. It returns the result, and the longest part of that
 // which exists.
-func (g *grafter) resolve(path string) (existing, target string, err error) {
-	existing, target, err = pathset.ResolveIn(g.root, path)
+func (g *Grafter) resolve(path string) (existing, target string, err error) {
+	existing, target, err = pathset.ResolveIn(g.Root, path)
 	if failed, ok := errors.AsType[*os.PathError](err); ok {
 		err = rootRefusal{refusef("the node cannot look up %s (%v)", failed.Path, failed.Err)}
 	}
@@ -192,20 +192,20 @@ func (g *grafter) resolve(path string) (existing, target string, err error) {
 }
 
 // mayCover refuses a place that would hide what the command needs.
-func (g *grafter) mayCover(p Place, target string) error {
-	whole := append(slices.Clip(commonDirs), g.layout.Home)
-	inOwnHome := g.ownHome != "" && pathset.Within(target, g.ownHome)
-	if !inOwnHome && !pathset.Within(target, shmPath) {
+func (g *Grafter) mayCover(p Place, target string) error {
+	whole := append(slices.Clip(commonDirs), g.Layout.Home)
+	inOwnHome := g.OwnHome != "" && pathset.Within(target, g.OwnHome)
+	if !inOwnHome && !pathset.Within(target, ShmPath) {
 		if dir, found := g.find(vitalDirs, func(dir string) bool { return pathset.Within(target, dir) }); found {
-			return rootRefusal{refusef("it is part of the %s's %s", g.layout.provider(), dir)}
+			return rootRefusal{refusef("it is part of the %s's %s", g.Layout.provider(), dir)}
 		}
 	}
 	hides := func(dir string) bool { return pathset.Within(dir, target) }
 	if dir, found := g.find(slices.Concat(vitalDirs, whole), hides); found {
-		return rootRefusal{refusef("it would hide the %s's %s", g.layout.provider(), dir)}
+		return rootRefusal{refusef("it would hide the %s's %s", g.Layout.provider(), dir)}
 	}
 	overlaps := func(dir string) bool { return hides(dir) || pathset.Within(target, dir) && !inOwnHome }
-	if _, found := g.find(g.layout.Needed, overlaps); found {
+	if _, found := g.find(g.Layout.Needed, overlaps); found {
 		return refusal("it would hide the node's own directory")
 	}
 	if g.hasMadeBelow(target) {
@@ -214,7 +214,7 @@ func (g *grafter) mayCover(p Place, target string) error {
 	if p.Own == nil {
 		return nil
 	}
-	if dir, found := g.find(g.offered, func(dir string) bool { return dir != target && hides(dir) }); found {
+	if dir, found := g.find(g.Offered, func(dir string) bool { return dir != target && hides(dir) }); found {
 		return refusef("it would hide the node's %s", dir)
 	}
 	return nil
@@ -222,8 +222,8 @@ func (g *grafter) mayCover(p Place, target string) error {
 
 // hasMadeBelow reports whether a mount or a scaffold is below dir. Those are recorded by their paths, which the
 // links of a place that covered them could lead anywhere.
-func (g *grafter) hasMadeBelow(dir string) bool {
-	made := slices.Concat(g.own, g.treeTargets)
+func (g *Grafter) hasMadeBelow(dir string) bool {
+	made := slices.Concat(g.Own, g.treeTargets)
 	for _, s := range g.scaffolds {
 		made = append(made, s.Path)
 	}
@@ -231,7 +231,7 @@ func (g *grafter) hasMadeBelow(dir string) bool {
 }
 
 // find returns the first of some paths that exists and matches, before or after its links are followed.
-func (g *grafter) find(paths []string, match func(string) bool) (string, bool) {
+func (g *Grafter) find(paths []string, match func(string) bool) (string, bool) {
 	for _, path := range paths {
 		if !filepath.IsAbs(path) {
 			continue
@@ -246,15 +246,15 @@ func (g *grafter) find(paths []string, match func(string) bool) (string, bool) {
 }
 
 // stage returns the local path of a new directory.
-func (g *grafter) stage() (string, error) {
+func (g *Grafter) stage() (string, error) {
 	g.staged++
-	dir := filepath.Join(g.layout.Staging, strconv.Itoa(g.staged))
+	dir := filepath.Join(g.Layout.Staging, strconv.Itoa(g.staged))
 	return dir, os.Mkdir(dir, 0o700)
 }
 
 // tree returns a detached mount of a place's source.
-func (g *grafter) tree(p Place) (tree int, isDir bool, err error) {
-	source, kind, err := openGranted(p.Source)
+func (g *Grafter) tree(p Place) (tree int, isDir bool, err error) {
+	source, kind, err := OpenGranted(p.Source)
 	if err != nil {
 		return -1, false, err
 	}
@@ -268,7 +268,7 @@ func (g *grafter) tree(p Place) (tree int, isDir bool, err error) {
 		return -1, false, err
 	}
 	attributes := unix.MountAttr{Propagation: unix.MS_PRIVATE}
-	if g.confined {
+	if g.Confined {
 		attributes.Attr_set |= unix.MOUNT_ATTR_NOSUID
 	}
 	if p.ReadOnly {
@@ -299,8 +299,8 @@ func attach(tree int, local string) error {
 	return os.NewSyscallError("move_mount", unix.MoveMount(tree, "", point, "", unix.MOVE_MOUNT_F_EMPTY_PATH|unix.MOVE_MOUNT_T_EMPTY_PATH))
 }
 
-// bind mounts an entry of dir, and the mounts below it, at a local path without links.
-func bind(dir int, name, local string) error {
+// Bind mounts an entry of dir, and the mounts below it, at a local path without links.
+func Bind(dir int, name, local string) error {
 	tree, err := cloneTree(dir, name)
 	if err != nil {
 		return err

@@ -1,4 +1,4 @@
-package sandbox
+package rootfs
 
 import (
 	"os"
@@ -68,8 +68,8 @@ type Scaffold struct {
 	Entries []string // sorted names, before the command started
 }
 
-// refuseAll returns the placement of a layout for which no mount was made.
-func (l *Layout) refuseAll(reason string) (p Placement) {
+// RefuseAll returns the placement of a layout for which no mount was made.
+func (l *Layout) RefuseAll(reason string) (p Placement) {
 	for _, place := range l.Places {
 		if !place.Own.IsAt(place.Path) {
 			p.Refused = append(p.Refused, Refusal{Path: place.Path, Reason: reason})
@@ -85,8 +85,8 @@ func (l *Layout) canEnter(p *Placement) bool {
 	return hasFiles(l.Dir) && !slices.ContainsFunc(l.Places, isMissing)
 }
 
-// adjust changes the directory and the environment that a command has without places.
-func (l *Layout) adjust(p *Placement, dir *string, env *[]string) {
+// Adjust changes the directory and the environment that a command has without places.
+func (l *Layout) Adjust(p *Placement, dir *string, env *[]string) {
 	if len(p.Placed) > 0 {
 		*env = append(slices.Clip(*env), shellcmd.PlacesVar+"="+strings.Join(p.Placed, "\n"))
 	}
@@ -110,4 +110,23 @@ func (p *Placement) Strays() (strays []Stray) {
 		}
 	}
 	return strays
+}
+
+// Root replaces the machine's programs and settings with an image. The command's writes to it vanish.
+type Root struct {
+	Image string   // the local directory, which stays as it is
+	Home  string   // the user's home in the password database
+	Dirs  []string // directories to create, if the image allows that
+	// Shared lists the absolute paths of the machine that a command without confinement gets too.
+	Shared []string
+	// Files maps paths to the local files that appear there, read-only.
+	Files map[string]string
+}
+
+// provider names the origin of the command's root directory in messages.
+func (l *Layout) provider() string {
+	if l.Root != nil {
+		return "image"
+	}
+	return "node"
 }

@@ -1,6 +1,6 @@
 //go:build linux && (amd64 || arm64)
 
-package sandbox
+package rootfs
 
 import (
 	"errors"
@@ -19,7 +19,7 @@ func TestMissingTreeBlamesOnlyTheImage(t *testing.T) {
 		byRoot, want bool
 	}{{&Root{}, true, true}, {&Root{}, false, false}, {nil, true, false}} {
 		l := Layout{Root: c.root, Places: []Place{{Path: "/data", Tree: 1}}}
-		err := l.missingTree(Placement{Refused: []Refusal{{Path: "/data", ByRoot: c.byRoot}}})
+		err := l.MissingTree(Placement{Refused: []Refusal{{Path: "/data", ByRoot: c.byRoot}}})
 		if err == nil || errors.Is(err, overlay.ErrConflict) != c.want {
 			t.Errorf("%+v: got %v", c, err)
 		}
@@ -33,13 +33,13 @@ func TestMountThatIsLeftOutGrantsNothing(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	v, draft := &view{}, overlay.NewDraft(image)
+	v, draft := &View{}, overlay.NewDraft(image)
 	for _, target := range []string{"/node", "/opened", "/rank"} {
-		if _, err := v.land(draft, mount{source: t.TempDir(), target: target, flags: unix.MOUNT_ATTR_RDONLY}); err != nil {
+		if _, err := v.land(draft, Mount{Source: t.TempDir(), Target: target, Flags: unix.MOUNT_ATTR_RDONLY}); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if got := v.pathsOf([]string{"/node/socket", "/rank/socket"}); !slices.Equal(got, []string{"/moved/socket"}) {
-		t.Errorf("the supervisor trusts %q, although /opened is mounted at %s", got, v.pathOf("/opened"))
+	if got := v.PathsOf([]string{"/node/socket", "/rank/socket"}); !slices.Equal(got, []string{"/moved/socket"}) {
+		t.Errorf("the supervisor trusts %q, although /opened is mounted at %s", got, v.PathOf("/opened"))
 	}
 }

@@ -1,6 +1,6 @@
 //go:build linux && (amd64 || arm64)
 
-package sandbox
+package rootfs
 
 import (
 	"cmp"
@@ -25,10 +25,10 @@ import (
 // move records that the mount for the path from is at the path to, because the image has links.
 type move struct{ from, to string }
 
-// mounts returns what a root adds to the mounts of a policy.
-func (r *Root) mounts(confined bool) (mounts []mount) {
+// Mounts returns what a root adds to the mounts of a policy.
+func (r *Root) Mounts(confined bool) (mounts []Mount) {
 	for path, source := range r.Files {
-		mounts = append(mounts, mount{source: source, target: path, flags: unix.MOUNT_ATTR_RDONLY})
+		mounts = append(mounts, Mount{Source: source, Target: path, Flags: unix.MOUNT_ATTR_RDONLY})
 	}
 	if confined {
 		return mounts
@@ -36,32 +36,32 @@ func (r *Root) mounts(confined bool) (mounts []mount) {
 	shared := slices.DeleteFunc(slices.Concat(overlay.KernelDirs, r.Shared), func(path string) bool { return path == "/" })
 	for _, path := range shared {
 		isInner := slices.ContainsFunc(shared, func(outer string) bool { return outer != path && pathset.Within(path, outer) })
-		source, err := Resolve(path)
+		source, err := filepath.EvalSymlinks(path)
 		if isShown := isInner && source != path; err == nil && !isShown { // through a link in the outer one
-			mounts = append(mounts, mount{source: source, target: path})
+			mounts = append(mounts, Mount{Source: source, Target: path})
 		}
 	}
 	return mounts
 }
 
-// newView returns a view at dir that shows the image and the given mounts, each of which must follow those that
+// NewView returns a view at dir that shows the image and the given mounts, each of which must follow those that
 // it covers. Writes go to new entries of the directory scratch.
-func (r *Root) newView(dir, scratch string, layer *overlay.Layer, mounts []mount, network bool) (_ *view, err error) {
+func (r *Root) NewView(dir, scratch string, layer *overlay.Layer, mounts []Mount, network bool) (_ *View, err error) {
 	draft := overlay.NewDraft(r.Image)
 	if err := draft.AddSettings(r.Home, network); err != nil {
 		return nil, fmt.Errorf("completing /etc and /tmp: %w", err)
 	}
-	for path, target := range standardLinks {
+	for path, target := range StandardLinks {
 		draft.MakeLink(path, target)
 	}
-	v := &view{dir: dir}
-	var landed []mount
+	v := &View{Dir: dir}
+	var landed []Mount
 	for _, m := range mounts {
 		target, err := v.land(draft, m)
 		if err != nil {
-			return nil, fmt.Errorf("mounting %s: %w", m.target, err)
+			return nil, fmt.Errorf("mounting %s: %w", m.Target, err)
 		}
-		m.target = target
+		m.Target = target
 		if target != "" {
 			landed = append(landed, m)
 		}
@@ -77,29 +77,29 @@ func (r *Root) newView(dir, scratch string, layer *overlay.Layer, mounts []mount
 	}
 	v.root, err = openExactly(unix.AT_FDCWD, dir)
 	for i := 0; i < len(landed) && err == nil; i++ {
-		err = v.add(landed[i])
+		err = v.Add(landed[i])
 	}
 	if err != nil {
-		v.close()
+		v.Close()
 		return nil, err
 	}
 	return v, nil
 }
 
 // land prepares the mount point of m, and returns its path. That is "" if the mount is left out.
-func (v *view) land(draft *overlay.Draft, m mount) (string, error) {
-	if v.hasMountFor(m.target) {
-		return v.pathOf(m.target), nil
+func (v *View) land(draft *overlay.Draft, m Mount) (string, error) {
+	if v.hasMountFor(m.Target) {
+		return v.PathOf(m.Target), nil
 	}
-	source, err := os.Lstat(m.source)
+	source, err := os.Lstat(m.Source)
 	if err != nil {
 		return "", nil // it grants nothing
 	}
-	target, err := draft.Resolve(m.target)
+	target, err := draft.Resolve(m.Target)
 	isLink := source.Mode()&fs.ModeSymlink != 0
 	// The image's programs must not be replaced with the node's, but a write to the node must not vanish either.
 	isSystem := pathset.Within(target, "/usr") || pathset.WithinAny(target, vitalDirs)
-	mustShow := m.flags&unix.MOUNT_ATTR_RDONLY == 0 && !isSystem
+	mustShow := m.Flags&unix.MOUNT_ATTR_RDONLY == 0 && !isSystem
 	yields := isLink || source.IsDir() && !mustShow
 	if yields && (err != nil || !isVacant(draft, target)) {
 		return "", nil
@@ -114,7 +114,7 @@ func (v *view) land(draft *overlay.Draft, m mount) (string, error) {
 	if isLink {
 		return target, nil
 	}
-	v.moves = append(v.moves, move{m.target, target})
+	v.moves = append(v.moves, move{m.Target, target})
 	draft.MakeMountPoint(target, source.IsDir())
 	return target, nil
 }
@@ -124,8 +124,8 @@ func isVacant(draft *overlay.Draft, path string) bool {
 	return slices.Contains(overlay.KernelDirs, path) || draft.IsVacant(path)
 }
 
-// pathOf returns the path without links at which the view shows a path of the machine. A nil view has no moves.
-func (v *view) pathOf(path string) string {
+// PathOf returns the path without links at which the view shows a path of the machine. A nil view has no moves.
+func (v *View) PathOf(path string) string {
 	if v == nil {
 		return path
 	}
@@ -138,34 +138,23 @@ func (v *view) pathOf(path string) string {
 }
 
 // hasMountFor reports whether the view of an image shows a path of the machine.
-func (v *view) hasMountFor(path string) bool {
+func (v *View) hasMountFor(path string) bool {
 	return slices.ContainsFunc(v.moves, func(m move) bool { return pathset.Within(path, m.from) })
 }
 
-// pathsOf applies pathOf to each path that the view shows. Where a mount is left out, an image's links could put
+// PathsOf applies PathOf to each path that the view shows. Where a mount is left out, an image's links could put
 // another one, which must not inherit the rights of that path.
-func (v *view) pathsOf(paths []string) (shown []string) {
+func (v *View) PathsOf(paths []string) (shown []string) {
 	if v == nil || len(v.moves) == 0 { // there is no image
 		return paths
 	}
 	for _, path := range paths {
 		if v.hasMountFor(path) {
-			shown = append(shown, v.pathOf(path))
+			shown = append(shown, v.PathOf(path))
 		}
 	}
 	return shown
 }
 
-// newImageView builds the root directory of a command with an image.
-func (h *Helper) newImageView(b *Box, mounts []mount) (*view, error) {
-	h.layer.Dir = LayerDir(b.parent)
-	if b.policy.Confines() { // it can write to their parent
-		for _, dir := range overlay.WriteDirs(b.parent) {
-			mounts = append(mounts, mount{source: dir, target: dir, flags: unix.MOUNT_ATTR_RDONLY})
-		}
-	}
-	return b.layout.Root.newView(filepath.Join(h.dir, "root"), b.parent, &h.layer, mounts, b.policy.Network)
-}
-
-// byTarget orders mounts so that each follows those that it covers.
-func byTarget(a, b mount) int { return cmp.Compare(a.target, b.target) }
+// ByTarget orders mounts so that each follows those that it covers.
+func ByTarget(a, b Mount) int { return cmp.Compare(a.Target, b.Target) }

@@ -1,6 +1,6 @@
 //go:build linux && (amd64 || arm64)
 
-package sandbox
+package rootfs
 
 import (
 	"os"
@@ -13,7 +13,7 @@ func TestMountAtAcceptsOnlyMountPoints(t *testing.T) {
 		t.Fatal(err)
 	}
 	for path, want := range map[string]bool{"/proc": true, dir: false, dir + "/link": false, dir + "/link/proc": false} {
-		if _, err := mountAt(path); (err == nil) != want {
+		if _, err := MountAt(path); (err == nil) != want {
 			t.Errorf("%s: got the error %v", path, err)
 		}
 	}

@@ -1,4 +1,4 @@
-package sandbox
+package rootfs
 
 import (
 	"fmt"
@@ -23,8 +23,8 @@ func (l *Layout) inTree(path string) bool {
 	return slices.ContainsFunc(l.Places, func(p Place) bool { return p.Tree > 0 && pathset.Within(path, p.Path) })
 }
 
-// missingTree returns an error unless all trees of the layout were placed.
-func (l *Layout) missingTree(p Placement) error {
+// MissingTree returns an error unless all trees of the layout were placed.
+func (l *Layout) MissingTree(p Placement) error {
 	for _, r := range slices.Backward(p.Refused) { // a tree follows other places of the same path
 		isTree := slices.ContainsFunc(l.Places, func(place Place) bool { return place.Tree > 0 && place.Path == r.Path })
 		if isTree && !slices.Contains(p.Placed, r.Path) {
@@ -37,3 +37,16 @@ func (l *Layout) missingTree(p Placement) error {
 	}
 	return nil
 }
+
+// ReadOnlyTrees returns the paths of the trees that the command cannot write.
+func (l *Layout) ReadOnlyTrees() (paths []string) {
+	for _, p := range l.Places {
+		if p.Tree > 0 && p.ReadOnly {
+			paths = append(paths, p.Path)
+		}
+	}
+	return paths
+}
+
+// Trees returns the mounts that AddTree was given, in order.
+func (l *Layout) Trees() []*os.File { return l.trees }
