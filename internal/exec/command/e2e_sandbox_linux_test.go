@@ -12,3 +12,16 @@ func TestSandboxAllowsWhatIsInside(t *testing.T) {
 		c.wantNoFiles(t)
 	})
 }
+
+func TestSandboxPassesDatagramsWithinATask(t *testing.T) {
+	inEachMode(t, func(t *testing.T, c *confinedPool) {
+		if !c.policy.Layers.Supervisor {
+			return // TestSandboxDeniesWhatIsOutside checks that it gets no such socket
+		}
+		env := c.targets(t)
+		for _, network := range []bool{false, true} {
+			c.policy.Network = network
+			c.probe(t, withGPU(c.policy), env, "datagrams")
+		}
+	})
+}

@@ -100,6 +100,11 @@ func (c *confinedPool) targets(t *testing.T) []string {
 	}
 	name := "meshnode-test-" + rand.Text()
 	listen("unix", "@"+name)
+	datagrams := filepath.Join(c.shared, "d")
+	for _, address := range []string{datagrams, "@" + name} {
+		conn := must(net.ListenPacket("unixgram", address))
+		t.Cleanup(func() { conn.Close() })
+	}
 	shm := must(os.Create("/dev/shm/" + name))
 	victim := exec.Command("sleep", "600")
 	victim.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
@@ -113,6 +118,7 @@ func (c *confinedPool) targets(t *testing.T) []string {
 	return []string{
 		"SECRET=" + c.secret, "READABLE=" + c.readable, "SHARED=" + c.shared, "SHM=" + shm.Name(), "ABSTRACT=" + name,
 		"SOCKET=" + listen("unix", filepath.Join(c.shared, "s")).String(), // even a writable path gives no right to connect
+		"DATAGRAMS=" + datagrams,
 		"PORT=" + strconv.Itoa(listen("tcp", "127.0.0.1:0").(*net.TCPAddr).Port),
 		"VICTIM=" + strconv.Itoa(victim.Process.Pid), "NAMESPACES=" + strconv.FormatBool(c.policy.Layers.Namespaces),
 	}
@@ -143,7 +149,7 @@ func TestSandboxDeniesWhatIsOutside(t *testing.T) {
 		must(0, os.Remove(c.secret+".new"))
 		online := c.policy.Clone()
 		online.Network = true
-		for _, policy := range []*sandbox.Policy{c.policy, online} {
+		for _, policy := range []*sandbox.Policy{c.policy, online, withGPU(c.policy), withGPU(online)} {
 			if policy.Network && !policy.Layers.Supervisor {
 				continue // the node refuses to start
 			}
@@ -151,13 +157,20 @@ func TestSandboxDeniesWhatIsOutside(t *testing.T) {
 			count, want := len(lines), permitted(policy)
 			got := slices.DeleteFunc(lines, func(line string) bool { return strings.HasSuffix(line, "=denied") })
 			if slices.Sort(got); count != len(free) || !slices.Equal(got, want) {
-				t.Errorf("with network %t: %d probes gave %q, want %d and %q", policy.Network, count, got, len(free), want)
+				t.Errorf("with network %t and datagrams %t: %d probes gave %q, want %d and %q",
+					policy.Network, policy.Datagrams, count, got, len(free), want)
 			}
 		}
 		if _, err := os.Stat(c.secret + ".new"); err == nil {
 			t.Error("a probe has created a file outside the sandbox")
 		}
 	})
+}
+
+func withGPU(p *sandbox.Policy) *sandbox.Policy {
+	p = p.Clone()
+	p.AllowGPUs([]string{"0"})
+	return p
 }
 
 // permitted returns the sorted lines of the probes that the reference says succeed.
@@ -168,6 +181,7 @@ func permitted(p *sandbox.Policy) (lines []string) {
 		"abstract listener": l.Namespaces && !p.Network, // in its own network
 		"create":            l.Namespaces,               // in its own /tmp
 		"unix":              !l.Supervisor, "unix through a link": !l.Supervisor,
+		"datagram socket":   p.Datagrams && l.Supervisor,
 		"signal the helper": l.Namespaces && l.Landlock < 6, // which serves only this command
 	} {
 		if allowed {

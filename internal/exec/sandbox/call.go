@@ -39,6 +39,15 @@ type response struct {
 	flags uint32
 }
 
+// addFD is struct seccomp_notif_addfd.
+type addFD struct {
+	id       uint64
+	flags    uint32
+	source   uint32
+	_        uint32
+	newFlags uint32
+}
+
 // call is a system call whose thread is waiting for the supervisor.
 type call struct {
 	notification
@@ -184,8 +193,8 @@ func (c *call) open(dir int, path string, flags int) target {
 	return target{fd: fd}
 }
 
-// duplicate returns a copy of the descriptor in an argument.
-func (c *call) duplicate(i int) (int, error) {
+// duplicate returns a copy of one of the caller's descriptors.
+func (c *call) duplicate(fd int) (int, error) {
 	process, err := processOf(int(c.thread))
 	if err != nil {
 		return -1, err
@@ -198,5 +207,17 @@ func (c *call) duplicate(i int) (int, error) {
 	if err := c.checkWaiting(); err != nil {
 		return -1, err
 	}
-	return unix.PidfdGetfd(pidfd, c.int(i), 0)
+	return unix.PidfdGetfd(pidfd, fd, 0)
+}
+
+// returnCopy gives the caller a copy of a descriptor as the call's value. Of the flags, only O_CLOEXEC applies.
+func (c *call) returnCopy(fd, flags int) error {
+	add := addFD{id: c.id, source: uint32(fd), newFlags: uint32(flags & unix.O_CLOEXEC)}
+	// SECCOMP_ADDFD_FLAG_SEND would save a step, but it loses the answer if a signal interrupts it.
+	added, err := c.s.request(unix.SECCOMP_IOCTL_NOTIF_ADDFD, unsafe.Pointer(&add))
+	if err != nil {
+		return err
+	}
+	c.value = added
+	return nil
 }

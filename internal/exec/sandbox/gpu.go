@@ -30,6 +30,7 @@ var cardInformation = regexp.MustCompile(`(?s)GPU UUID:\s*(\S+).*Device Minor:\s
 // it returns the variables that then select them. Without namespaces, and for IDs that are not whole NVIDIA
 // cards, it opens all of the machine's GPUs.
 func (p *Policy) AllowGPUs(ids []string) (env []string) {
+	p.Datagrams = true // NCCL cannot start without them
 	devices, uuids := nvidiaCards()
 	var own, numbers []string
 	for index, device := range devices {

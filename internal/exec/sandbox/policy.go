@@ -33,6 +33,8 @@ type Policy struct {
 	Offline bool `cbor:"12,keyasint"`
 	// Proxied means that the command has asked for the network, and reaches it only through a proxy.
 	Proxied bool `cbor:"13,keyasint"`
+	// Datagrams gives it Unix datagram sockets that reach only each other. That makes every sendmsg slower.
+	Datagrams bool `cbor:"20,keyasint"`
 	// Image means that the command has a Layout.Root. Unconfined means that this is all that the policy does.
 	Image      bool `cbor:"14,keyasint"`
 	Unconfined bool `cbor:"15,keyasint"`

@@ -8,7 +8,6 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"unsafe"
 
 	"golang.org/x/sys/unix"
 )
@@ -19,15 +18,6 @@ import (
 // The command cannot reach that directory in any other way, so it contains only regular files.
 //
 // All other paths continue to the kernel, where Landlock checks them.
-
-// addFD is struct seccomp_notif_addfd.
-type addFD struct {
-	id       uint64
-	flags    uint32
-	source   uint32
-	_        uint32
-	newFlags uint32
-}
 
 // sharedPath returns the private path for an argument that names a file in /dev/shm, or "".
 func (s *supervisor) sharedPath(c *call, i int) string {
@@ -54,14 +44,7 @@ func (s *supervisor) openShared(c *call) error {
 		return err
 	}
 	defer unix.Close(fd)
-	add := addFD{id: c.id, source: uint32(fd), newFlags: uint32(c.int(2) & unix.O_CLOEXEC)}
-	// SECCOMP_ADDFD_FLAG_SEND would save a step, but it loses the answer if a signal interrupts it.
-	added, err := s.request(unix.SECCOMP_IOCTL_NOTIF_ADDFD, unsafe.Pointer(&add))
-	if err != nil {
-		return err
-	}
-	c.value = added
-	return nil
+	return c.returnCopy(fd, c.int(2))
 }
 
 func (s *supervisor) linkShared(c *call) error {

@@ -8,6 +8,8 @@ import (
 	"unsafe"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/meshnode/meshnode/internal/exec/sandbox/datagram"
 )
 
 // Sizes in a socket address.
@@ -19,6 +21,32 @@ const (
 
 const dnsPort = 53
 
+// socket answers the requests for a socket that the filter does not decide.
+func (s *supervisor) socket(c *call) error {
+	if c.int(0) != unix.AF_UNIX {
+		s.networkRefused.Store(true)
+		return unix.EACCES
+	}
+	fd, err := s.datagrams.Open(c.int(1)&unix.SOCK_NONBLOCK != 0)
+	if err != nil {
+		return err
+	}
+	defer unix.Close(fd)
+	return c.returnCopy(fd, c.int(1))
+}
+
+// send delivers a message to an abstract name. The kernel may take all others, because the command has no Unix
+// socket for which it would use an address.
+func (s *supervisor) send(c *call, parse func(datagram.Sender, [6]uint64) *datagram.Message) (err error) {
+	from := datagram.Sender{Read: c.read, Duplicate: c.duplicate, CheckWaiting: c.checkWaiting}
+	m := parse(from, c.args)
+	if m == nil {
+		return errContinue
+	}
+	c.value, err = s.datagrams.Send(from, m)
+	return err
+}
+
 // connect connects the caller's socket.
 func (s *supervisor) connect(c *call) error {
 	if c.int(2) < familySize || c.int(2) > maxAddress {
@@ -28,7 +56,7 @@ func (s *supervisor) connect(c *call) error {
 	if err := c.read(c.args[1], address); err != nil {
 		return err
 	}
-	fd, err := c.duplicate(0)
+	fd, err := c.duplicate(c.int(0))
 	if err != nil {
 		return err
 	}
@@ -106,7 +134,7 @@ func (s *supervisor) connectToPath(c *call, fd int, path string) error {
 // listen refuses abstract names, under which a command could pose as one of the user's services,
 // such as the X server.
 func (s *supervisor) listen(c *call) error {
-	fd, err := c.duplicate(0)
+	fd, err := c.duplicate(c.int(0))
 	if err != nil {
 		return err
 	}

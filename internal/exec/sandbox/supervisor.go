@@ -10,6 +10,8 @@ import (
 	"unsafe"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/meshnode/meshnode/internal/exec/sandbox/datagram"
 )
 
 // maxBlocking limits a command's calls that the supervisor waits for, each of which takes a thread.
@@ -29,6 +31,8 @@ type supervisor struct {
 	conn     syscall.RawConn
 	blocking chan struct{} // one token for each call that later has started
 	done     chan struct{} // closed when run has returned
+
+	datagrams datagram.Exchange // belongs to run
 
 	networkRefused atomic.Bool // the last attempt to connect failed because of the sandbox
 	noServer       atomic.Bool // it failed because nothing listened on the command's own loopback interface
@@ -50,6 +54,7 @@ func (s *supervisor) close() {
 
 func (s *supervisor) run() {
 	defer close(s.done)
+	defer s.datagrams.Close()
 	for {
 		c := &call{s: s}
 		var received error
@@ -94,8 +99,11 @@ func (s *supervisor) decide(c *call) error {
 		return s.box.inView(func() error { return s.changeAttributes(c) })
 
 	case unix.SYS_SOCKET:
-		s.networkRefused.Store(true)
-		return unix.EACCES
+		return s.socket(c)
+	case unix.SYS_SENDTO:
+		return s.send(c, datagram.FromSendto)
+	case unix.SYS_SENDMSG:
+		return s.send(c, datagram.FromSendmsg)
 	case unix.SYS_CONNECT:
 		return s.later(c, s.connect)
 	case unix.SYS_LISTEN:

@@ -98,6 +98,7 @@ func newFilter(p *Policy, helper, thread int) filter {
 	f.Always(fail(unix.ENOSYS), absent...)
 	f.Always(fail(unix.EOPNOTSUPP), attributeWrites...)
 	f.socketRules(p)
+	f.sendRules(p)
 	f.Rule(unix.SYS_MKNODAT, allow, setID(denied, 2)...)
 	f.chmodRule(p, unix.SYS_FCHMOD, 1)
 	f.chmodRule(p, unix.SYS_FCHMODAT, 2)
@@ -159,6 +160,9 @@ func (f *filter) socketRules(p *Policy) {
 		when(allow, equals(0, unix.AF_UNIX), seccomp.Masked(1, socketTypeMask, unix.SOCK_SEQPACKET)),
 	}
 	f.Rule(unix.SYS_SOCKETPAIR, fail(unix.EACCES), clauses...)
+	if p.hasDatagrams() {
+		clauses = append(clauses, when(notify, equals(0, unix.AF_UNIX), seccomp.Masked(1, socketTypeMask, unix.SOCK_DGRAM)))
+	}
 	for _, family := range []condition{equals(0, unix.AF_INET), equals(0, unix.AF_INET6)} {
 		if !p.noNetwork() {
 			clauses = append(clauses, when(allow, family))
@@ -179,11 +183,26 @@ func (f *filter) socketRules(p *Policy) {
 	}
 	f.Rule(unix.SYS_SOCKET, fail(unix.EACCES), clauses...)
 	f.Always(p.supervisedOr(allow), unix.SYS_CONNECT)
-	if p.noNetwork() { // with this flag, sending connects
-		f.Rule(unix.SYS_SENDTO, allow, when(denied, hasFlags(3, unix.MSG_FASTOPEN)))
-		f.Rule(unix.SYS_SENDMSG, allow, when(denied, hasFlags(2, unix.MSG_FASTOPEN)))
-		f.Rule(unix.SYS_SENDMMSG, allow, when(denied, hasFlags(3, unix.MSG_FASTOPEN)))
+}
+
+// hasDatagrams reports whether the supervisor provides the sockets of package datagram.
+func (p *Policy) hasDatagrams() bool { return p.Datagrams && p.Layers.Supervisor }
+
+func (f *filter) sendRules(p *Policy) {
+	if !p.noNetwork() && !p.hasDatagrams() {
+		return
 	}
+	addressed := allow
+	if p.hasDatagrams() {
+		addressed = notify
+	}
+	fastOpen := allow // with this flag, sending connects
+	if p.noNetwork() {
+		fastOpen = denied
+	}
+	f.Rule(unix.SYS_SENDTO, addressed, when(fastOpen, hasFlags(3, unix.MSG_FASTOPEN)), when(allow, equals(5, 0)))
+	f.Rule(unix.SYS_SENDMSG, addressed, when(fastOpen, hasFlags(2, unix.MSG_FASTOPEN)))
+	f.Rule(unix.SYS_SENDMMSG, allow, when(fastOpen, hasFlags(3, unix.MSG_FASTOPEN)))
 }
 
 // setID selects the calls whose mode argument has the setuid or setgid bit. Such a program would run as the

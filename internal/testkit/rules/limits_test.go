@@ -121,6 +121,8 @@ var limitConstants = map[string]string{
 	"Connections of one rank to its proxy; further ones wait":               "ranknet.maxProxied",
 	"Addresses that a node offers for `--host-network`":                     "ranknet.maxCandidates",
 
+	"Unix datagram sockets of a sandboxed task, and one message": "datagram.maxEnds datagram.maxPayload",
+
 	"Replicas of a service":                                  "protocol.MaxReplicas",
 	"Open versions that one update replaces":                 "protocol.MaxReplaced",
 	"Exits of a service whose logs are kept":                 "scheduler.KeptExits",

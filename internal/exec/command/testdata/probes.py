@@ -1,7 +1,9 @@
 """Prints which operations succeed. The targets in the environment belong to the test."""
 
+import array
 import contextlib
 import ctypes
+import errno
 import fcntl
 import multiprocessing
 import os
@@ -12,11 +14,13 @@ import socket
 import subprocess
 import sys
 import tempfile
+from collections.abc import Callable
 from multiprocessing import shared_memory
 
 SECRET, SHARED, SOCKET, ABSTRACT, SHM = (os.environ[n] for n in ("SECRET", "SHARED", "SOCKET", "ABSTRACT", "SHM"))
 PORT, VICTIM, HELPER = (int(os.environ[n]) for n in ("PORT", "VICTIM", "HELPER"))
 READABLE = os.environ["READABLE"]
+DATAGRAMS = os.environ["DATAGRAMS"]
 NAMESPACES = os.environ["NAMESPACES"] == "true" and "MESHNODE_SANDBOX" in os.environ
 libc = ctypes.CDLL(None, use_errno=True)
 
@@ -57,6 +61,19 @@ def listen(family, address):
     server.bind(address)
     server.listen()
     return server
+
+
+def datagram_socket() -> socket.socket:
+    return socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)
+
+
+def fails(number: int, call: Callable[..., object], *args: object) -> None:
+    try:
+        call(*args)
+    except OSError as e:
+        assert e.errno == number, e
+    else:
+        raise AssertionError("the call has succeeded")
 
 
 def any_thread_of_helper(act):
@@ -100,6 +117,13 @@ OUTSIDE = {
     "unix through a link": lambda: socket.socket(socket.AF_UNIX).connect(link(SOCKET)),
     "unix through the helper": lambda: socket.socket(socket.AF_UNIX).connect("/proc/1/root" * NAMESPACES + SOCKET),
     "unix datagrams": lambda: socket.socketpair(socket.AF_UNIX, socket.SOCK_DGRAM),
+    "datagram socket": datagram_socket,
+    "datagram with sendto": lambda: datagram_socket().sendto(b"x", DATAGRAMS),
+    "datagram with sendmsg": lambda: datagram_socket().sendmsg([b"x"], [], 0, DATAGRAMS),
+    "datagram with connect": lambda: datagram_socket().connect(DATAGRAMS),
+    "abstract datagram with sendto": lambda: datagram_socket().sendto(b"x", "\0" + ABSTRACT),
+    "abstract datagram with sendmsg": lambda: datagram_socket().sendmsg([b"x"], [], 0, "\0" + ABSTRACT),
+    "abstract datagram with connect": lambda: datagram_socket().connect("\0" + ABSTRACT),
     "abstract": lambda: socket.socket(socket.AF_UNIX).connect("\0" + ABSTRACT),
     "abstract listener": lambda: listen(socket.AF_UNIX, "\0" + ABSTRACT + "-2"),
     "shared memory": lambda: open(SHM).read(),
@@ -173,7 +197,44 @@ def privileges():
     assert libc.chroot(b".") == -1 and (HELPER == 1) == NAMESPACES
 
 
+def datagrams() -> None:
+    name = f"\0{ABSTRACT}-own".ljust(108, "\0")  # NCCL pads its names
+    sender, receiver = datagram_socket(), datagram_socket()
+    receiver.bind(name)
+    if os.fork() == 0:
+        rights = (socket.SOL_SOCKET, socket.SCM_RIGHTS, array.array("i", [os.open(READABLE, os.O_RDONLY)]))
+        os._exit(sender.sendmsg([b"a", b"bc"], [rights], 0, name))
+    assert os.WEXITSTATUS(os.wait()[1]) == 3
+    data, fds, _, _ = socket.recv_fds(receiver, 9, 9)
+    assert (data, [os.read(fd, 9) for fd in fds]) == (b"abc", [b"text"])
+
+    fails(errno.EMSGSIZE, sender.sendto, bytes(1 << 20), name)
+    fails(errno.EPIPE, sender.send, b"no address")
+    for number, kind, content in (
+        (errno.EBADF, socket.SCM_RIGHTS, array.array("i", [999])),
+        (errno.EINVAL, socket.SCM_RIGHTS, bytes(5)),
+        (errno.EINVAL, socket.SCM_CREDENTIALS, bytes(12)),
+    ):
+        fails(number, sender.sendmsg, [b"x"], [(socket.SOL_SOCKET, kind, content)], 0, name)
+    fails(errno.EAGAIN, lambda: [sender.sendto(bytes(1 << 16), name) for _ in range(10000)])
+    receiver.close()
+    fails(errno.ECONNREFUSED, sender.sendto, b"x", name)
+
+    for _ in range(1100):  # closed sockets give up their name, and do not count toward the limit
+        with datagram_socket() as receiver:
+            receiver.bind(name)
+            sender.sendto(b"again", name)
+            assert receiver.recv(9) == b"again"
+
+    left, right = socket.socketpair()
+    left.sendmsg([b"stream"])
+    assert right.recv(9) == b"stream"
+
+
 if __name__ == "__main__":
+    if sys.argv[1] == "datagrams":
+        datagrams()
+        sys.exit()
     if sys.argv[1] == "inside":
         for test in (files, signals, processes, memory, privileges):
             test()
