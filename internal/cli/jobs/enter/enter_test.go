@@ -9,6 +9,7 @@ import (
 	"testing/iotest"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/protocol"
 )
 
 func TestParsePorts(t *testing.T) {
@@ -39,8 +40,10 @@ func TestSharesPorts(t *testing.T) {
 		{api.Peer{Addrs: []string{there, here}}, true},
 		{api.Peer{Addrs: []string{local, there}}, false},
 		{api.Peer{Addrs: []string{here + "/p2p/RELAY/p2p-circuit"}}, false},
-		{api.Peer{Self: true, Sandbox: true}, false},
-		{api.Peer{Self: true, Sandbox: true, SandboxNetwork: true}, true},
+		{api.Peer{Self: true, Sandbox: true}, true}, // with Landlock alone
+		{api.Peer{Self: true, Sandbox: true, Capabilities: []string{protocol.LabelImages}}, false},
+		{api.Peer{Self: true, Sandbox: true, Capabilities: []string{protocol.LabelRankNetwork}}, false},
+		{api.Peer{Self: true, Sandbox: true, SandboxNetwork: true, Capabilities: []string{protocol.LabelImages}}, true},
 	} {
 		if got := sharesPorts(c.peer, own); got != c.want {
 			t.Errorf("%+v: got %t", c.peer, got)

@@ -14,6 +14,7 @@ import (
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/server/localapi"
+	"github.com/meshnode/meshnode/protocol"
 )
 
 // loopback is where a forward listens by default.
@@ -82,9 +83,15 @@ func listenFor(ctx context.Context, c *localapi.Client, to target, port int, not
 	return net.Listen("tcp", net.JoinHostPort(loopback, "0"))
 }
 
+// hasNamespaces reports whether a member offers a feature that takes namespaces. Without them, a sandboxed task has
+// no ports of its own.
+func hasNamespaces(p api.Peer) bool {
+	return slices.Contains(p.Capabilities, protocol.LabelRankNetwork) || slices.Contains(p.Capabilities, protocol.LabelImages)
+}
+
 // sharesPorts reports whether the tasks of a member may listen on the machine that has the addresses own.
 func sharesPorts(p api.Peer, own []net.Addr) bool {
-	if p.Sandbox && !p.SandboxNetwork {
+	if p.Sandbox && !p.SandboxNetwork && hasNamespaces(p) {
 		return false
 	}
 	onlyLoopback := true
