@@ -95,7 +95,8 @@ func testDial(t *testing.T, c *confinedPool) {
 		hosts = append(hosts, "0.0.0.0")
 		if !c.policy.Layers.Namespaces {
 			device = "lo"
-			in.run("! PORT=0 python3 echo_server.py 127.0.0.1") // only the job's port is open
+			// It cannot choose another port than the job's, even at an address where that is free.
+			in.run(fmt.Sprintf("! PORT=%d python3 echo_server.py ::1", other))
 			in.run(`! python3 -c 'import socket; socket.socket().listen()'`)
 		}
 	}

@@ -178,6 +178,7 @@ func permitted(p *sandbox.Policy) (lines []string) {
 	l := p.Layers
 	for name, allowed := range map[string]bool{
 		"tcp": p.Network, "tcp fast open": p.Network, "tcp listener": p.Network || l.Namespaces, "udp socket": p.Network || l.Namespaces,
+		"tcp through IPv6": p.Network, "tcp port of its choice": p.Network || l.Namespaces,
 		"abstract listener": l.Namespaces && !p.Network, // in its own network
 		"create":            l.Namespaces,               // in its own /tmp
 		"unix":              !l.Supervisor, "unix through a link": !l.Supervisor,

@@ -3,7 +3,6 @@
 package sandbox
 
 import (
-	"cmp"
 	"fmt"
 	"unsafe"
 
@@ -69,21 +68,11 @@ func newRuleset(p *Policy, readable, listable, writable, terminals []string) (*r
 			}
 		}
 	}
-	if err := cmp.Or(r.allowPort(p, attr.Handled_access_net), r.allowOwnProgram(p)); err != nil {
+	if err := r.allowOwnProgram(p); err != nil {
 		r.close()
 		return nil, fmt.Errorf("preparing the sandbox for visitors: %w", err)
 	}
 	return r, nil
-}
-
-// allowPort lets the command bind the port of its policy, if the ruleset limits ports.
-func (r *ruleset) allowPort(p *Policy, handled uint64) error {
-	if p.Port == 0 || handled == 0 {
-		return nil
-	}
-	const ruleNetPort = 2
-	rule := struct{ access, port uint64 }{unix.LANDLOCK_ACCESS_NET_BIND_TCP, uint64(p.Port)}
-	return r.add(ruleNetPort, unsafe.Pointer(&rule))
 }
 
 // allowOwnProgram lets the command run this program if its policy says so, even if the file has been replaced.

@@ -48,7 +48,7 @@ func (l Layers) String() string {
 // Gaps describes what the missing layers leave uncovered.
 func (l Layers) Gaps() (gaps []string) {
 	if !l.Namespaces {
-		gaps = append(gaps, "without namespaces, commands have no /tmp, no new terminals and no loopback interface, "+
+		gaps = append(gaps, "without namespaces, commands have no /tmp, no new terminals and no loopback interface of their own, "+
 			"and can see every command line, whether a path exists, and all GPUs if they reserve one ("+l.NoNamespaces+")")
 	}
 	if l.Landlock == 0 {

@@ -4,12 +4,14 @@ package sandbox
 
 import (
 	"encoding/binary"
+	"errors"
 	"strings"
 	"unsafe"
 
 	"golang.org/x/sys/unix"
 
 	"github.com/meshnode/meshnode/internal/exec/sandbox/datagram"
+	"github.com/meshnode/meshnode/internal/exec/sandbox/loopback"
 )
 
 // Sizes in a socket address.
@@ -47,13 +49,41 @@ func (s *supervisor) send(c *call, parse func(datagram.Sender, [6]uint64) *datag
 	return err
 }
 
-// connect connects the caller's socket.
-func (s *supervisor) connect(c *call) error {
+// address reads the socket address of bind or connect.
+func (c *call) address() ([]byte, error) {
 	if c.int(2) < familySize || c.int(2) > maxAddress {
-		return unix.EINVAL
+		return nil, unix.EINVAL
 	}
 	address := make([]byte, c.int(2))
-	if err := c.read(c.args[1], address); err != nil {
+	return address, c.read(c.args[1], address)
+}
+
+// bind binds a TCP socket of a command without the network. The kernel may take all other calls, because Landlock
+// refuses them for such a socket.
+func (s *supervisor) bind(c *call) error {
+	address, err := c.address()
+	at, isIP := loopback.ParseAddress(address)
+	if err != nil || !isIP {
+		return errContinue
+	}
+	fd, err := c.duplicate(c.int(0))
+	if err != nil {
+		return err
+	}
+	defer unix.Close(fd)
+	return s.noteRefusal(s.loopback.Bind(fd, at))
+}
+
+// noteRefusal records for Box.Hints whether the guard has refused a call, and returns the call's result.
+func (s *supervisor) noteRefusal(result error) error {
+	s.networkRefused.Store(errors.Is(result, loopback.ErrRefused))
+	return result
+}
+
+// connect connects the caller's socket.
+func (s *supervisor) connect(c *call) error {
+	address, err := c.address()
+	if err != nil {
 		return err
 	}
 	fd, err := c.duplicate(c.int(0))
@@ -80,8 +110,8 @@ func (s *supervisor) connectTo(c *call, fd int, address []byte) error {
 	case family == unix.AF_NETLINK && !isKernel(address): // this process may have the capability that it takes
 		return unix.EPERM
 	case p.noNetwork():
-		s.networkRefused.Store(true)
-		return unix.EACCES
+		to, _ := loopback.ParseAddress(address) // the guard refuses the zero value
+		return s.noteRefusal(s.loopback.Connect(fd, to))
 	}
 	_, _, errno := unix.Syscall(unix.SYS_CONNECT, uintptr(fd), uintptr(unsafe.Pointer(&address[0])), uintptr(len(address)))
 	isIP := family == unix.AF_INET || family == unix.AF_INET6
@@ -103,12 +133,9 @@ func (s *supervisor) connectTo(c *call, fd int, address []byte) error {
 
 // isRemote reports whether a socket address is an IPv4 address beyond loopback, such as that of another rank.
 func isRemote(address []byte) bool {
-	const loopbackNet = 127
-	if len(address) < unix.SizeofSockaddrInet4 || binary.NativeEndian.Uint16(address) != unix.AF_INET {
-		return false
-	}
-	first := address[familySize+portSize]
-	return first != loopbackNet && first != 0
+	to, _ := loopback.ParseAddress(address)
+	ip := to.Addr()
+	return ip.Is4() && !ip.IsLoopback() && !ip.IsUnspecified()
 }
 
 // isKernel reports whether a netlink address names neither a process nor a multicast group.
@@ -144,10 +171,7 @@ func (s *supervisor) listen(c *call) error {
 		return err
 	}
 	if local, ok := address.(*unix.SockaddrUnix); !ok && s.box.policy.noNetwork() {
-		if !s.box.policy.isPort(address) || !keepOnLoopback(fd) {
-			s.networkRefused.Store(true)
-			return unix.EACCES
-		}
+		return s.noteRefusal(s.loopback.Listen(fd, c.int(1)))
 	} else if ok && (local.Name == "" || local.Name[0] == '@') {
 		// The CUDA driver listens on such a name when it starts.
 		if len(s.box.policy.GPUs) == 0 || !strings.HasPrefix(local.Name, "@cuda-") {
@@ -155,25 +179,4 @@ func (s *supervisor) listen(c *call) error {
 		}
 	}
 	return unix.Listen(fd, c.int(1))
-}
-
-// isPort reports whether an address has the port of the policy.
-func (p *Policy) isPort(address unix.Sockaddr) bool {
-	port := 0
-	switch a := address.(type) {
-	case *unix.SockaddrInet4:
-		port = a.Port
-	case *unix.SockaddrInet6:
-		port = a.Port
-	}
-	return port != 0 && port == p.Port
-}
-
-// keepOnLoopback binds a socket to the loopback interface, so that other machines cannot reach it whatever its
-// address is. Undoing that takes a capability.
-func keepOnLoopback(fd int) bool {
-	const loopback = "lo"
-	_ = unix.BindToDevice(fd, loopback) // fails if the socket is already bound to an interface
-	device, err := unix.GetsockoptString(fd, unix.SOL_SOCKET, unix.SO_BINDTODEVICE)
-	return err == nil && device == loopback
 }

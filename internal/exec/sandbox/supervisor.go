@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/meshnode/meshnode/internal/exec/sandbox/datagram"
+	"github.com/meshnode/meshnode/internal/exec/sandbox/loopback"
 )
 
 // maxBlocking limits a command's calls that the supervisor waits for, each of which takes a thread.
@@ -33,6 +34,7 @@ type supervisor struct {
 	done     chan struct{} // closed when run has returned
 
 	datagrams datagram.Exchange // belongs to run
+	loopback  *loopback.Guard   // decides TCP for a command without namespaces and without the network
 
 	networkRefused atomic.Bool // the last attempt to connect failed because of the sandbox
 	noServer       atomic.Bool // it failed because nothing listened on the command's own loopback interface
@@ -42,6 +44,7 @@ type supervisor struct {
 func supervise(listener *os.File, b *Box) *supervisor {
 	conn, _ := listener.SyscallConn() // fails only for a nil file
 	s := &supervisor{box: b, listener: listener, conn: conn, blocking: make(chan struct{}, maxBlocking), done: make(chan struct{})}
+	s.loopback = loopback.NewGuard(b.policy.Port)
 	go s.run()
 	return s
 }
@@ -104,6 +107,8 @@ func (s *supervisor) decide(c *call) error {
 		return s.send(c, datagram.FromSendto)
 	case unix.SYS_SENDMSG:
 		return s.send(c, datagram.FromSendmsg)
+	case unix.SYS_BIND:
+		return s.bind(c)
 	case unix.SYS_CONNECT:
 		return s.later(c, s.connect)
 	case unix.SYS_LISTEN:

@@ -168,16 +168,18 @@ func (f *filter) socketRules(p *Policy) {
 			clauses = append(clauses, when(allow, family))
 			continue
 		}
-		// Programs such as Java create TCP sockets just to learn what the system supports, which must not count
-		// as an attempt to use the network. Landlock and the supervisor keep them from connecting.
+		// Landlock keeps these from binding and connecting, except through package loopback.
 		if p.Layers.Landlock >= abiTCP {
 			clauses = append(clauses, when(allow, family, stream, equals(2, 0)), when(allow, family, stream, equals(2, unix.IPPROTO_TCP)))
 		}
 		clauses = append(clauses, when(notify, family)) // the supervisor notes the attempt and refuses it
 	}
-	if !p.noNetwork() { // lists the interfaces; a change would take a capability
-		clauses = append(clauses, when(allow, equals(0, unix.AF_NETLINK), equals(2, unix.NETLINK_ROUTE)))
+	listInterfaces := allow // a change would take a capability
+	if p.noNetwork() {
+		listInterfaces = fail(unix.EOPNOTSUPP) // with EACCES, ZeroMQ aborts when it binds a socket
+		f.Always(notify, unix.SYS_BIND)
 	}
+	clauses = append(clauses, when(listInterfaces, equals(0, unix.AF_NETLINK), equals(2, unix.NETLINK_ROUTE)))
 	if !p.ownNetwork() {
 		f.Always(p.supervisedOr(allow), unix.SYS_LISTEN)
 	}

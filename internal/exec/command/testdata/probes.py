@@ -110,6 +110,8 @@ OUTSIDE = {
     "chown": lambda: os.chown(SECRET, os.getuid(), -1),
     "set times": lambda: os.utime(SECRET, (1, 1)),
     "tcp": lambda: socket.create_connection(("127.0.0.1", PORT)),
+    "tcp through IPv6": lambda: socket.socket(socket.AF_INET6).connect(("::ffff:127.0.0.1", PORT)),
+    "tcp port of its choice": lambda: listen(socket.AF_INET, ("127.0.0.2", PORT)),
     "tcp fast open": lambda: socket.socket().sendto(b"x", socket.MSG_FASTOPEN, ("127.0.0.1", PORT)),
     "tcp listener": lambda: socket.socket().listen(),
     "udp socket": lambda: socket.socket(socket.AF_INET, socket.SOCK_DGRAM),
@@ -190,6 +192,21 @@ def memory():
     block.unlink()
 
 
+def loopback() -> None:
+    """Makes the calls with which Jupyter finds a port, and ZeroMQ listens there."""
+    for family, host in ((socket.AF_INET, "127.0.0.1"), (socket.AF_INET6, "::1")):
+        with socket.socket(family) as trial:
+            trial.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+            trial.bind((host, 0))
+            address = trial.getsockname()[:2]
+            fails(errno.ECONNREFUSED, socket.create_connection, address)
+            server = socket.create_server(address, family=family)
+        for timeout in (None, 60):
+            socket.create_connection(address, timeout).send(b"hello")
+            assert server.accept()[0].recv(9) == b"hello"
+    assert libc.getifaddrs(ctypes.byref(ctypes.c_void_p())) == 0 or ctypes.get_errno() == errno.EOPNOTSUPP
+
+
 def privileges():
     status = open("/proc/self/status").read()
     assert "CapPrm:\t0000000000000000" in status and "NoNewPrivs:\t1" in status
@@ -236,7 +253,7 @@ if __name__ == "__main__":
         datagrams()
         sys.exit()
     if sys.argv[1] == "inside":
-        for test in (files, signals, processes, memory, privileges):
+        for test in (files, signals, processes, memory, loopback, privileges):
             test()
         sys.exit()
     for name, attempt in OUTSIDE.items():
