@@ -30,9 +30,6 @@ const (
 	maxReference = 4096
 )
 
-// Remedy tells a user how to make a node run images.
-const Remedy = "update meshnode on a Linux node, and run meshnode doctor there: it names any system setting that images need"
-
 var (
 	digestPattern = regexp.MustCompile(`^sha256:[0-9a-f]{64}$`)
 	archPattern   = regexp.MustCompile(`^[a-z0-9]{1,16}$`)

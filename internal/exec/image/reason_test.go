@@ -15,3 +15,11 @@ func TestSchedulerNamesImagesInItsReason(t *testing.T) {
 		t.Errorf("the reason is %q", reason)
 	}
 }
+
+func TestSchedulerAdvisesNoUpdateOfACurrentNode(t *testing.T) {
+	node := &scheduler.Node{Slots: 1, Has: protocol.Needs{Cores: 1, Labels: []string{protocol.LabelSchedules}}}
+	reason := node.Can(protocol.Needs{Labels: []string{protocol.LabelImages}})
+	if !strings.Contains(reason, "meshnode doctor") || strings.Contains(reason, "update") {
+		t.Errorf("the reason is %q", reason)
+	}
+}

@@ -123,9 +123,9 @@ func (n *Node) obstacle(needs protocol.Needs) (protocol.Lack, string) {
 			case protocol.LabelRankNetwork:
 				return protocol.LackOther, "it cannot give ranks a private network (allow user namespaces there, or submit with --host-network)"
 			case protocol.LabelAccess:
-				return protocol.LackOther, "it does not allow access to its tasks (update it, or start it without --no-access)"
+				return protocol.LackOther, "it does not allow access to its tasks " + n.remedy("start it without --no-access, or see its log")
 			case protocol.LabelImages:
-				return protocol.LackOther, "it cannot run images (update it; meshnode doctor there says what else to change)"
+				return protocol.LackOther, "it cannot run images " + n.remedy("its system does not allow them; meshnode doctor there says why")
 			}
 			if strings.HasPrefix(l, "os=") || strings.HasPrefix(l, "arch=") {
 				return protocol.LackLabel, fmt.Sprintf("it lacks the label %q (it is of another platform)", l)
@@ -142,12 +142,21 @@ func (n *Node) obstacle(needs protocol.Needs) (protocol.Lack, string) {
 	return n.lacks(&needs)
 }
 
+// remedy returns the advice for a feature that depends on the node's system. Every release with LabelSchedules
+// has those features, so only an earlier one needs an update.
+func (n *Node) remedy(forSystem string) string {
+	if !slices.Contains(n.Has.Labels, protocol.LabelSchedules) {
+		return "(update it; if that is not enough, " + forSystem + ")"
+	}
+	return "(" + forSystem + ")"
+}
+
 // cannotMount returns the reason that the node cannot serve a task's mounts, or "".
 func (n *Node) cannotMount(needs *protocol.Needs) string {
 	switch {
 	case !slices.Contains(needs.Labels, protocol.LabelMounts):
 	case !slices.Contains(n.Has.Labels, protocol.LabelMounts):
-		return "it cannot mount the shared tree (update it, let its user open /dev/fuse and allow user namespaces; meshnode doctor there says which)"
+		return "it cannot mount the shared tree " + n.remedy("let its user open /dev/fuse and allow user namespaces; meshnode doctor there says which")
 	case n.Guest:
 		return "it is in another region, which has its own shared tree"
 	case needs.WritesTree && n.NoSubmit:

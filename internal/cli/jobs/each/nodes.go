@@ -13,6 +13,7 @@ import (
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/lifetime"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
+	"github.com/meshnode/meshnode/internal/cli/jobs/pull"
 	"github.com/meshnode/meshnode/internal/cli/node/config"
 	"github.com/meshnode/meshnode/internal/cli/ui/notice"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
@@ -172,7 +173,7 @@ func (s *selection) problem(p api.Peer) string {
 	case len(p.Kinds) > 0 && !slices.Contains(p.Kinds, protocol.Exec):
 		return "does not allow commands; start it with --sandbox or --allow-exec"
 	case len(p.Kinds) > 0 && s.needsImages && !slices.Contains(p.Capabilities, protocol.LabelImages):
-		return "cannot run images; update it, and run meshnode doctor there"
+		return pull.WhyNoImages(p)
 	case p.Draining || p.Paused:
 		return "is paused or drained"
 	}

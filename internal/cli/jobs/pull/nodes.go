@@ -13,7 +13,6 @@ import (
 	"github.com/meshnode/meshnode/internal/base/quantity"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
-	"github.com/meshnode/meshnode/internal/exec/image"
 	"github.com/meshnode/meshnode/internal/frontend/sbatch"
 	"github.com/meshnode/meshnode/internal/server/localapi"
 	"github.com/meshnode/meshnode/internal/server/localapi/route"
@@ -58,16 +57,36 @@ func checkReleases(peers []api.Peer) error {
 		return fmt.Errorf("%w, and does not support --image", route.ErrOldNode)
 	}
 	for _, p := range peers {
-		labels := sbatch.NodeOf(p).Labels
-		hasRoom := len(labels) < protocol.MaxLabels // for all automatic labels
-		isEarlier := hasRoom && !slices.Contains(labels, protocol.LabelSchedules)
-		if isEarlier && p.Live() && slices.Contains(labels, protocol.LabelImages) {
+		if isEarlier(p) && p.Live() && slices.Contains(sbatch.NodeOf(p).Labels, protocol.LabelImages) {
 			err := fmt.Errorf("node %s runs an earlier release, but has the label %s, so it would run the job without its image",
 				render.Printable(p.Name), protocol.LabelImages)
 			return clierr.WithHint(err, "update that node, or start it without the label")
 		}
 	}
 	return nil
+}
+
+// isEarlier reports whether a member runs a release from before images.
+func isEarlier(p api.Peer) bool {
+	labels := sbatch.NodeOf(p).Labels
+	hasRoom := len(labels) < protocol.MaxLabels // for all automatic labels
+	return hasRoom && !slices.Contains(labels, protocol.LabelSchedules)
+}
+
+// WhyNoImages says why a member that runs commands cannot run images. The text follows the member's name.
+func WhyNoImages(p api.Peer) string {
+	isLinux := slices.Contains(p.Platform, "os=linux")
+	hasArch := slices.Contains(p.Platform, "arch=amd64") || slices.Contains(p.Platform, "arch=arm64")
+	isSupported := isLinux && hasArch
+	switch {
+	case len(p.Platform) > 0 && !isSupported:
+		return "is not on Linux with amd64 or arm64, which images need"
+	case isEarlier(p):
+		return "runs a release without images (update it)"
+	case len(sbatch.NodeOf(p).Labels) >= protocol.MaxLabels:
+		return "has too many labels to offer images (start it with fewer)"
+	}
+	return "lacks the namespaces or the overlay mounts that images need (meshnode doctor there says what to change)"
 }
 
 func hasNotReported(p api.Peer) bool { return p.Live() && p.Slots > 0 && len(p.Kinds) == 0 }
@@ -92,12 +111,13 @@ func architectures(peers []api.Peer, need protocol.Require) (archs []string) {
 
 // refusal says why no member suits a job with an image.
 func refusal(peers []api.Peer) error {
-	var capable, others []string
+	var capable, others, reasons []string
 	for _, p := range peers {
 		if runsImages(p) {
 			capable = append(capable, render.Printable(p.Name))
 		} else if slices.Contains(p.Kinds, protocol.Exec) {
 			others = append(others, render.Printable(p.Name))
+			reasons = append(reasons, render.Printable(p.Name)+" "+WhyNoImages(p))
 		}
 	}
 	switch {
@@ -106,7 +126,7 @@ func refusal(peers []api.Peer) error {
 			quantity.JoinUpTo(capable, ", ", maxNamedNodes)), "see the nodes with: meshnode peer ls")
 	case len(others) > 0:
 		return clierr.WithHint(fmt.Errorf("none of the nodes that run commands (%s) can run an image",
-			quantity.JoinUpTo(others, ", ", maxNamedNodes)), image.Remedy)
+			quantity.JoinUpTo(others, ", ", maxNamedNodes)), quantity.JoinUpTo(reasons, "; ", maxNamedNodes))
 	}
 	return clierr.WithHint(errors.New("no node runs commands, so none can run an image"), "start a node on Linux with --sandbox or --allow-exec")
 }
