@@ -27,6 +27,9 @@ var passedProbes sync.Map
 // ProbeImages returns why commands whose directories are below dir cannot run in images, and what would allow
 // that, or nil. It builds the root directory for an empty image.
 func ProbeImages(dir string, confined bool) error {
+	if lacksMountCalls() {
+		return errors.New("it needs Linux 5.12 or later")
+	}
 	var st syscall.Stat_t
 	dir, err := Resolve(dir)
 	if err = cmp.Or(err, syscall.Stat(dir, &st)); err != nil {

@@ -181,8 +181,13 @@ func namespaceRemedy(sysctl func(name string) string) string {
 		return "set user.max_user_namespaces=10000 with sysctl"
 	case sysctl("user/max_net_namespaces") == "0":
 		return "set user.max_net_namespaces=10000 with sysctl"
+	case lacksMountCalls():
+		return "they need Linux 5.12 or later"
 	case len(pathset.Matching("/", ".dockerenv", "run/.containerenv")) > 0:
 		return "start the container with --security-opt seccomp=unconfined, apparmor=unconfined and systempaths=unconfined"
 	}
 	return "they need Linux 5.12 or later, and a service without RestrictNamespaces, ProtectProc and ProtectKernelTunables"
 }
+
+// lacksMountCalls reports whether the kernel is too old to build a root directory. The call changes nothing.
+func lacksMountCalls() bool { return unix.MountSetattr(-1, "", 0, &unix.MountAttr{}) == unix.ENOSYS }
