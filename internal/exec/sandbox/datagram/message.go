@@ -39,7 +39,7 @@ type Message struct {
 	control array
 }
 
-// FromSendto returns the message in the arguments of sendto(2), or nil if there is none for an abstract name.
+// FromSendto returns the message in the arguments of sendto(2), or nil unless it goes to an abstract name.
 func FromSendto(from Sender, args [6]uint64) *Message {
 	address := from.abstractAddress(args[4], uint32(args[5]))
 	if address == nil {
