@@ -16,6 +16,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/meshnode/meshnode/internal/exec/sandbox/pathset"
+	"github.com/meshnode/meshnode/internal/exec/sandbox/rootfs"
 )
 
 // With these variables, tests imitate systems that have an older version of Landlock, or no namespaces.
@@ -141,12 +142,12 @@ func init() {
 		return
 	}
 	err := setUpNamespaces(&Policy{Layers: Layers{Namespaces: true}})
-	var v *view
+	var v *rootfs.View
 	if err == nil {
-		v, err = newView("/dev")
+		v, err = rootfs.NewView("/dev")
 	}
 	if err == nil {
-		err = cmp.Or(v.add(mount{source: "/proc", target: "/proc", flags: unix.MOUNT_ATTR_RDONLY}), v.seal(), v.enter())
+		err = cmp.Or(v.Add(rootfs.Mount{Source: "/proc", Target: "/proc", Flags: unix.MOUNT_ATTR_RDONLY}), v.Seal(), v.Enter())
 	}
 	if err != nil {
 		fmt.Print(err)
@@ -180,8 +181,13 @@ func namespaceRemedy(sysctl func(name string) string) string {
 		return "set user.max_user_namespaces=10000 with sysctl"
 	case sysctl("user/max_net_namespaces") == "0":
 		return "set user.max_net_namespaces=10000 with sysctl"
+	case lacksMountCalls():
+		return "they need Linux 5.12 or later"
 	case len(pathset.Matching("/", ".dockerenv", "run/.containerenv")) > 0:
 		return "start the container with --security-opt seccomp=unconfined, apparmor=unconfined and systempaths=unconfined"
 	}
 	return "they need Linux 5.12 or later, and a service without RestrictNamespaces, ProtectProc and ProtectKernelTunables"
 }
+
+// lacksMountCalls reports whether the kernel is too old to build a root directory. The call changes nothing.
+func lacksMountCalls() bool { return unix.MountSetattr(-1, "", 0, &unix.MountAttr{}) == unix.ENOSYS }

@@ -10,6 +10,9 @@ import (
 	"unsafe"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/meshnode/meshnode/internal/exec/sandbox/datagram"
+	"github.com/meshnode/meshnode/internal/exec/sandbox/loopback"
 )
 
 // maxBlocking limits a command's calls that the supervisor waits for, each of which takes a thread.
@@ -30,6 +33,9 @@ type supervisor struct {
 	blocking chan struct{} // one token for each call that later has started
 	done     chan struct{} // closed when run has returned
 
+	datagrams datagram.Exchange // belongs to run
+	loopback  *loopback.Guard   // decides TCP for a command without namespaces and without the network
+
 	networkRefused atomic.Bool // the last attempt to connect failed because of the sandbox
 	noServer       atomic.Bool // it failed because nothing listened on the command's own loopback interface
 	usedNode       atomic.Bool // see Box.UsedNode
@@ -38,6 +44,7 @@ type supervisor struct {
 func supervise(listener *os.File, b *Box) *supervisor {
 	conn, _ := listener.SyscallConn() // fails only for a nil file
 	s := &supervisor{box: b, listener: listener, conn: conn, blocking: make(chan struct{}, maxBlocking), done: make(chan struct{})}
+	s.loopback = loopback.NewGuard(b.policy.Port)
 	go s.run()
 	return s
 }
@@ -50,6 +57,7 @@ func (s *supervisor) close() {
 
 func (s *supervisor) run() {
 	defer close(s.done)
+	defer s.datagrams.Close()
 	for {
 		c := &call{s: s}
 		var received error
@@ -94,8 +102,13 @@ func (s *supervisor) decide(c *call) error {
 		return s.box.inView(func() error { return s.changeAttributes(c) })
 
 	case unix.SYS_SOCKET:
-		s.networkRefused.Store(true)
-		return unix.EACCES
+		return s.socket(c)
+	case unix.SYS_SENDTO:
+		return s.send(c, datagram.FromSendto)
+	case unix.SYS_SENDMSG:
+		return s.send(c, datagram.FromSendmsg)
+	case unix.SYS_BIND:
+		return s.bind(c)
 	case unix.SYS_CONNECT:
 		return s.later(c, s.connect)
 	case unix.SYS_LISTEN:
