@@ -44,14 +44,8 @@ func FindDriver(getenv func(string) string, usable func(path string) bool) Drive
 		}
 	}
 	for _, dir := range slices.Concat(filepath.SplitList(getenv("LD_LIBRARY_PATH")), libraryDirs) {
-		if filepath.Base(dir) == "stubs" { // the toolkit's, which are only for linking
-			continue
-		}
-		entries, _ := os.ReadDir(dir) // most of them are missing
-		for _, e := range entries {
-			if driverLibrary.MatchString(e.Name()) && !otherLibrary.MatchString(e.Name()) {
-				add(d.Libraries, dir, e.Name())
-			}
+		for _, name := range librariesIn(dir) {
+			add(d.Libraries, dir, name)
 		}
 	}
 	for _, dir := range filepath.SplitList(getenv("PATH")) {
@@ -73,4 +67,25 @@ func isNative(path string) bool {
 	start := make([]byte, len(elf32))
 	_, err = f.Read(start)
 	return err == nil && !strings.HasPrefix(string(start), elf32)
+}
+
+// SearchDirs returns the directories of LD_LIBRARY_PATH that hold the driver. Some clouds provide it only that way.
+// The other directories would replace a task's libraries with those of the node's owner.
+func SearchDirs(getenv func(string) string) []string {
+	lacksDriver := func(dir string) bool { return len(librariesIn(dir)) == 0 }
+	return slices.DeleteFunc(filepath.SplitList(getenv("LD_LIBRARY_PATH")), lacksDriver)
+}
+
+// librariesIn returns the names of the driver's libraries in a directory.
+func librariesIn(dir string) (names []string) {
+	if !filepath.IsAbs(dir) || filepath.Base(dir) == "stubs" { // the toolkit's stubs are only for linking
+		return nil
+	}
+	entries, _ := os.ReadDir(dir) // most of them are missing
+	for _, e := range entries {
+		if driverLibrary.MatchString(e.Name()) && !otherLibrary.MatchString(e.Name()) {
+			names = append(names, e.Name())
+		}
+	}
+	return names
 }

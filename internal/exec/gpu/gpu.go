@@ -1,5 +1,5 @@
-// Package gpu finds a machine's GPUs, and restricts a process to some of them. It uses nvidia-smi
-// and environment variables, so it needs neither cgo nor a driver's library.
+// Package gpu finds a machine's GPUs, and restricts a process to some of them. It uses nvidia-smi,
+// sysfs and environment variables, so it needs neither cgo nor a driver's library.
 //
 // All functions are safe for concurrent use.
 package gpu
@@ -37,7 +37,8 @@ type device struct {
 
 // Detect returns the GPUs that this process may give to tasks. They are those that nvidia-smi
 // lists, restricted by CUDA_VISIBLE_DEVICES. A card that has MIG partitions counts as those. Without
-// nvidia-smi, the GPUs are those that this variable, or one for AMD devices, names.
+// nvidia-smi, the GPUs are those that this variable, or one for AMD devices, names. If none is set and ROCm is
+// installed, they are AMD's cards.
 //
 // An error describes devices that were left out, and the others are returned with it. A machine without
 // GPUs is not an error.
@@ -49,6 +50,9 @@ func Detect(ctx context.Context, lookupEnv func(string) (string, bool)) ([]proto
 	// If one card has failed, nvidia-smi lists the others and exits with an error.
 	text, err := query(ctx, "--query-gpu=index,uuid,name,memory.total", "--format=csv,noheader,nounits")
 	if errors.Is(err, exec.ErrNotFound) {
+		if len(Inherited(lookupEnv)) == 0 && ROCmInfo() != "" {
+			return amdCards("/")
+		}
 		return fromVariables(lookupEnv), nil
 	}
 	devices, badLine := parseDevices(text)

@@ -1,6 +1,7 @@
 package gpu
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"slices"
@@ -76,5 +77,45 @@ func TestEnv(t *testing.T) {
 		if got := strings.Join(Env(gpus), " "); got != want {
 			t.Errorf("got %q, want %q", got, want)
 		}
+	}
+}
+
+// treeOf returns a directory with the given files.
+func treeOf(t *testing.T, files map[string]string) string {
+	root := t.TempDir()
+	for name, text := range files {
+		path := filepath.Join(root, name)
+		if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o700), os.WriteFile(path, []byte(text), 0o600)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return root
+}
+
+func TestAMDCards(t *testing.T) {
+	got, err := amdCards(treeOf(t, map[string]string{
+		topologyDir + "/0/properties":                  "cpu_cores_count 64\nsimd_count 0\n",
+		topologyDir + "/1/properties":                  "simd_count 416\ndrm_render_minor 128\n", // another container's
+		topologyDir + "/2/properties":                  "simd_count 416\ndrm_render_minor 129\n",
+		topologyDir + "/2/mem_banks/0/properties":      "heap_type 1\nsize_in_bytes 68719476736\n",
+		topologyDir + "/3/properties":                  "simd_count 416\ndrm_render_minor 130\n",
+		"sys/class/drm/renderD129/device/product_name": "AMD Instinct MI210\n",
+
+		"dev/kfd": "", "dev/dri/renderD129": "", "dev/dri/renderD130/cannot-be-opened": "",
+	}))
+	want := []protocol.GPU{{ID: "0", Name: "AMD Instinct MI210", Memory: 64 << 30, Variable: "ROCR_VISIBLE_DEVICES"}}
+	if !slices.Equal(got, want) || err == nil || !strings.Contains(err.Error(), "renderD130") {
+		t.Errorf("got %v, %v; want %v and an error for the last card", got, err, want)
+	}
+}
+
+func TestSearchDirs(t *testing.T) {
+	root := treeOf(t, map[string]string{"conda/libssl.so.3": "", "stubs/libcuda.so": "", "nvidia/libcuda.so.1": ""})
+	t.Chdir(root)
+	got := SearchDirs(func(string) string {
+		return strings.ReplaceAll("@/conda:@/stubs::nvidia:@/nvidia:@/missing", "@", root)
+	})
+	if !slices.Equal(got, []string{root + "/nvidia"}) {
+		t.Errorf("got %q", got)
 	}
 }
