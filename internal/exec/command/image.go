@@ -2,7 +2,6 @@ package command
 
 import (
 	"cmp"
-	"os"
 	"path"
 	"path/filepath"
 	"slices"
@@ -15,12 +14,6 @@ import (
 
 // defaultImagePath is the PATH of an image that sets none, as in Docker.
 const defaultImagePath = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
-
-// Where a command with GPUs finds the node's driver inside its image.
-const (
-	driverLibDir = "/.meshnode/gpu/lib"
-	driverBinDir = "/.meshnode/gpu/bin"
-)
 
 // Image is the root directory of commands. Each gets a writable copy, which vanishes with it.
 type Image struct {
@@ -40,11 +33,6 @@ type Image struct {
 func (s *Setup) resolveImage() {
 	if s.Image == nil {
 		return
-	}
-	if len(s.GPUs) > 0 {
-		image := *s.Image
-		image.Driver = gpu.FindDriver(os.Getenv, s.Sandbox.MayRead)
-		s.Image = &image
 	}
 	s.Sandbox = s.Sandbox.ForImage()
 }
@@ -71,26 +59,6 @@ func (t *task) addImageEnv() {
 	t.Env = slices.Concat(defaults, t.Env, identity)
 }
 
-// withDriver adds the directories of the GPU driver to the search paths of an environment. A nil Image adds none.
-func (i *Image) withDriver(env []string) []string {
-	if i == nil {
-		return env
-	}
-	extend := func(name, dir string) {
-		if dirs, _ := LookupEnv(env, name); dirs != "" {
-			dir = dirs + ":" + dir
-		}
-		env = append(slices.Clip(env), name+"="+dir)
-	}
-	if len(i.Driver.Libraries) > 0 {
-		extend("LD_LIBRARY_PATH", driverLibDir)
-	}
-	if len(i.Driver.Programs) > 0 {
-		extend("PATH", driverBinDir)
-	}
-	return env
-}
-
 // rootOf returns the root directory of a command, or nil if that is the machine's.
 func (t *task) rootOf(e *shellcmd.Command) *rootfs.Root {
 	if t.Image == nil {
@@ -105,6 +73,7 @@ func (t *task) rootOf(e *shellcmd.Command) *rootfs.Root {
 	}
 	for name, local := range t.Image.Driver.Libraries {
 		r.Files[path.Join(driverLibDir, name)] = local
+		r.Libraries = append(r.Libraries, path.Join(driverLibDir, name))
 	}
 	for name, local := range t.Image.Driver.Programs {
 		r.Files[path.Join(driverBinDir, name)] = local

@@ -27,7 +27,7 @@ import (
 var imageFiles = sync.OnceValue(func() map[string][]byte {
 	files := map[string][]byte{}
 	var programs []string
-	for _, name := range strings.Fields("sh cat chmod echo head id ls mkdir pwd rm sleep tty") {
+	for _, name := range strings.Fields("sh cat chmod chown echo head id ls mkdir pwd rm setpriv sleep stat tty") {
 		programs = append(programs, must(exec.LookPath(name)))
 		files["bin/"+name] = must(os.ReadFile(programs[len(programs)-1]))
 	}
@@ -41,7 +41,7 @@ var imageFiles = sync.OnceValue(func() map[string][]byte {
 // newImage returns an image with those programs. An entry "A -> B" adds a link, "A=TEXT" a file, and "-A"
 // removes one.
 func newImage(t testing.TB, entries ...string) *Image {
-	needs.Tools(t, "ldd")
+	needs.Tools(t, "ldd", "setpriv")
 	root := filepath.Join(t.TempDir(), "a,b:c")
 	local := func(name string) string {
 		must(0, os.MkdirAll(filepath.Dir(filepath.Join(root, name)), 0o755))

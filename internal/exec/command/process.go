@@ -65,7 +65,7 @@ type process struct {
 
 // startCommand starts a command in its own process group. The caller must call finish.
 func (h *handler) startCommand(t *task, what shell) (*process, error) {
-	what.env = t.Image.withDriver(what.env)
+	what.env = t.withDriver(what.env)
 	c := &process{shell: what, t: t, done: make(chan struct{}), over: make(chan struct{})}
 	theirs, err := c.pipes()
 	defer closeAll(theirs[:])

@@ -25,6 +25,8 @@ type Setup struct {
 	Disk  int64 // limits the bytes in a command's directory; 0 means half of the free space
 	// GPUs lists the IDs of the devices that are reserved for the task. The run's Env selects them.
 	GPUs []string
+	// DriverDirs is set by Plan, to where the commands find the libraries of those devices.
+	DriverDirs []string
 	// Sandbox, if set, confines each command. If it cannot be applied, the command does not start.
 	Sandbox *sandbox.Policy
 	// Linger is how long a command's background processes may keep printing after the command
@@ -147,6 +149,7 @@ func (b Batch) Plan() (plan subprocess.Plan, err error) {
 // resolve makes the paths of s absolute, and returns the part of a plan that follows from s.
 func (s *Setup) resolve() (plan subprocess.Plan, err error) {
 	s.resolveNetwork()
+	s.resolveDriver()
 	s.resolveImage()
 	plan = subprocess.Plan{Kind: kindName, Files: s.Files.key(), Sandbox: s.Sandbox, ServeMount: s.Mounts.Serve}
 	plan.Owner = s.Files.keptFor()

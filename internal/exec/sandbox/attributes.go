@@ -7,6 +7,8 @@ import (
 	"unsafe"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/meshnode/meshnode/internal/sys/proc"
 )
 
 // Landlock does not restrict changes of a file's mode, owner and times. The supervisor makes them
@@ -16,21 +18,21 @@ import (
 func (s *supervisor) changeAttributes(c *call) error {
 	switch c.number {
 	case unix.SYS_FCHMOD:
-		return s.chmod(c.descriptor(0), c.args[1])
+		return s.chmod(c, c.descriptor(0), c.args[1])
 	case unix.SYS_FCHMODAT:
-		return s.chmod(c.fileAt(0), c.args[2])
+		return s.chmod(c, c.fileAt(0), c.args[2])
 	case unix.SYS_FCHMODAT2:
-		return s.chmod(c.fileAt(c.int(3)), c.args[2])
+		return s.chmod(c, c.fileAt(c.int(3)), c.args[2])
 	case unix.SYS_FCHOWN:
-		return s.chown(c.descriptor(0), c.int(1), c.int(2))
+		return s.chown(c, c.descriptor(0), c.int(1), c.int(2))
 	case unix.SYS_FCHOWNAT:
-		return s.chown(c.fileAt(c.int(4)), c.int(2), c.int(3))
+		return s.chown(c, c.fileAt(c.int(4)), c.int(2), c.int(3))
 	}
 	return s.setTimes(c)
 }
 
 // changeable returns the status of a file, or an error unless the command may write there.
-func (s *supervisor) changeable(t target) (st unix.Stat_t, err error) {
+func (s *supervisor) changeable(c *call, t target) (st unix.Stat_t, err error) {
 	if t.err != nil {
 		return st, t.err
 	}
@@ -40,15 +42,19 @@ func (s *supervisor) changeable(t target) (st unix.Stat_t, err error) {
 	if err := unix.Fstat(t.fd, &st); err != nil {
 		return st, err
 	}
-	if int(st.Uid) != os.Geteuid() && os.Geteuid() == 0 {
+	if s.box.policy.hasUsers() { // the kernel refuses the files of users that are not mapped
+		if !c.actsFor(int(st.Uid)) {
+			return st, unix.EPERM
+		}
+	} else if int(st.Uid) != os.Geteuid() && os.Geteuid() == 0 {
 		return st, unix.EPERM
 	}
 	return st, nil
 }
 
-func (s *supervisor) chmod(t target, mode uint64) error {
+func (s *supervisor) chmod(c *call, t target, mode uint64) error {
 	defer t.close()
-	st, err := s.changeable(t)
+	st, err := s.changeable(c, t)
 	if err != nil {
 		return err
 	}
@@ -61,13 +67,18 @@ func (s *supervisor) chmod(t target, mode uint64) error {
 	return unix.Chmod(t.link(), uint32(mode))
 }
 
-// chown never changes an owner. It reports success to user 0 anyway, because programs such as tar
-// assume that root can restore owners, and fail if it cannot.
-func (s *supervisor) chown(t target, user, group int) error {
+// chown changes an owner only for a command that has further users. It reports success to user 0 anyway, because
+// programs such as tar assume that root can restore owners, and fail if it cannot.
+func (s *supervisor) chown(c *call, t target, user, group int) error {
 	defer t.close()
-	st, err := s.changeable(t)
-	if err != nil || os.Geteuid() == 0 {
+	st, err := s.changeable(c, t)
+	switch {
+	case err != nil:
 		return err
+	case s.box.policy.hasUsers() && s.box.owns(t):
+		return giveAway(c, t, user, group)
+	case os.Geteuid() == 0:
+		return nil
 	}
 	changesUser := user != -1 && uint32(user) != st.Uid
 	changesGroup := group != -1 && uint32(group) != st.Gid
@@ -75,6 +86,31 @@ func (s *supervisor) chown(t target, user, group int) error {
 		return unix.EPERM
 	}
 	return nil
+}
+
+// giveAway changes the owner of one of the command's own files. That has no effect for an ID that is not mapped,
+// or in a mount of the shared tree, which stores no owners.
+func giveAway(c *call, t target, user, group int) error {
+	if user != -1 && !c.actsFor(user) {
+		return unix.EPERM
+	}
+	var system unix.Statfs_t
+	if unix.Fstatfs(t.fd, &system) == nil && system.Type == unix.FUSE_SUPER_MAGIC {
+		return nil
+	}
+	if err := unix.Fchownat(t.fd, "", user, group, unix.AT_EMPTY_PATH); err != unix.EINVAL {
+		return err
+	}
+	return nil
+}
+
+// actsFor reports whether the caller is root or the given user.
+func (c *call) actsFor(user int) bool {
+	var st unix.Stat_t // the directory of a thread belongs to its effective user
+	if unix.Stat(proc.Path(int(c.thread), "."), &st) != nil {
+		return false
+	}
+	return st.Uid == 0 || int(st.Uid) == user
 }
 
 // setTimes answers utimensat.
@@ -86,7 +122,7 @@ func (s *supervisor) setTimes(c *call) error {
 		t = c.fileAt(c.int(3))
 	}
 	defer t.close()
-	if _, err := s.changeable(t); err != nil {
+	if _, err := s.changeable(c, t); err != nil {
 		return err
 	}
 	if c.args[2] == 0 {

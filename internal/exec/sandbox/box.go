@@ -23,6 +23,8 @@ type Box struct {
 	// The command's directories are in parent. With namespaces, scratch and shm appear as rootfs.ScratchPaths and
 	// rootfs.ShmPath.
 	parent, workDir, home, tmp, scratch, shm string
+	// workMode is the mode that workDir had before admitUsers, or 0.
+	workMode os.FileMode
 
 	view       *rootfs.View  // nil without namespaces
 	ownMounts  []uint64      // the IDs of the view's mounts that hold only the command's files
@@ -86,6 +88,11 @@ func (h *Helper) Open(p *Policy, dir string, l rootfs.Layout) (_ *Box, err error
 	}
 	if err := l.MissingTree(b.placement); err != nil {
 		return nil, err
+	}
+	if p.hasUsers() {
+		if err := b.admitUsers(); err != nil {
+			return nil, err
+		}
 	}
 	if p.Layers.Landlock > 0 {
 		b.rules, err = newRuleset(p, readable, listable, slices.Concat(p.Write, b.own(), placed), h.terminalPaths())
@@ -170,7 +177,7 @@ func (b *Box) restrict() error {
 	if b.policy.Unconfined && os.Geteuid() == 0 { // it keeps its rights
 		return b.view.Enter()
 	}
-	return restrictThread(b.view, b.rules)
+	return restrictThread(b.view, b.rules, b.policy.capabilities())
 }
 
 // inView calls f with this process's rights, but where paths mean what they mean to the command.
@@ -183,7 +190,7 @@ func (b *Box) inView(f func() error) error {
 
 // Hints returns lines that explain how the sandbox may have made the command fail, or "".
 func (b *Box) Hints(stderr string) string {
-	hint := b.policy.pathHint(stderr, append(b.own(), b.placement.Placed...), &b.layout)
+	hint := b.policy.gpuHint() + b.policy.pathHint(stderr, append(b.own(), b.placement.Placed...), &b.layout)
 	switch {
 	case b.supervisor != nil && b.supervisor.noServer.Load() && connectText.MatchString(stderr):
 		return hint + fmt.Sprintf(serverHint, b.policy.serverRemedy())
@@ -212,6 +219,7 @@ func (b *Box) Close() {
 	if b.supervisor != nil {
 		b.supervisor.close()
 	}
+	b.dismissUsers()
 	b.rules.close()
 	b.view.Close()
 }

@@ -1,8 +1,9 @@
 // Package sandbox confines commands on Linux, without root.
 //
 // A node calls [NewSurvey] once, and derives a [Policy] from it for each command. A helper process
-// then opens a [Box] and starts the command in it. A command never has capabilities and cannot gain
-// any, and a seccomp filter refuses the system calls that no layer covers. [Probe] finds the layers
+// then opens a [Box] and starts the command in it. A command cannot gain capabilities. It has none,
+// except that root in an image can manage the other users of its namespace.
+// A seccomp filter refuses the system calls that no layer covers. [Probe] finds the layers
 // that the system offers, of which either of the first two is enough:
 //
 //   - Namespaces. The helper is the first process of a PID namespace, and has a loopback interface of

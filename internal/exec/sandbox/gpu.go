@@ -2,6 +2,7 @@ package sandbox
 
 import (
 	"os"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strconv"
@@ -63,4 +64,21 @@ func nvidiaCards() (devices, uuids []string) {
 		}
 	}
 	return devices, uuids
+}
+
+// UVMRemedy says how a machine gets /dev/nvidia-uvm. CUDA would run this setuid program itself, but not in a sandbox.
+const UVMRemedy = "run nvidia-modprobe -u -c 0 after each boot"
+
+// LacksUVM reports whether the command has NVIDIA's driver, but not the device without which CUDA cannot start.
+func (p *Policy) LacksUVM() bool {
+	has := func(name string) bool { return slices.Contains(p.GPUs, filepath.Join(machineRoot, "dev", name)) }
+	return has("nvidiactl") && !has("nvidia-uvm")
+}
+
+// gpuHint returns a line for a command that has failed where CUDA cannot start, or "".
+func (p *Policy) gpuHint() string {
+	if !p.LacksUVM() {
+		return ""
+	}
+	return "hint: CUDA cannot start on this node, because /dev/nvidia-uvm is missing; its owner can " + UVMRemedy + "\n"
 }

@@ -26,6 +26,8 @@ type Layers struct {
 	// Interruptible means that a signal can restart a call that the supervisor has begun to make, as it
 	// can before Linux 5.19.
 	Interruptible bool `cbor:"4,keyasint"`
+	// Users means that the namespaces can have further users than the node's, which is root.
+	Users bool `cbor:"5,keyasint"`
 	// NoNamespaces says why namespaces are not in use, and what would allow them.
 	NoNamespaces string `cbor:"-"`
 }

@@ -44,7 +44,11 @@ func (p *Policy) isolateFully(attr *syscall.SysProcAttr) {
 	if p.ownNetwork() {
 		attr.Cloneflags |= unix.CLONE_NEWNET
 	}
-	mapOwnIDs(attr)
+	if p.hasUsers() {
+		mapUsers(attr)
+	} else {
+		mapOwnIDs(attr)
+	}
 	// These apply only in the new namespaces. They also keep commands from changing the helper's priority.
 	attr.AmbientCaps = []uintptr{unix.CAP_SYS_ADMIN, unix.CAP_SYS_CHROOT, unix.CAP_NET_ADMIN}
 }
@@ -111,7 +115,3 @@ func sysctl(name string) string {
 	text, _ := os.ReadFile("/proc/sys/" + name)
 	return strings.TrimSpace(string(text))
 }
-
-// writesProc reports whether the command may write to /proc, through which CUDA names its threads. For user 0,
-// that right would include /proc/sys.
-func (p *Policy) writesProc() bool { return len(p.GPUs) > 0 && os.Geteuid() != 0 }

@@ -34,7 +34,13 @@ var probeOnce = sync.OnceValues(func() (Layers, error) {
 	var noLandlock error
 	l.Landlock, noLandlock = probeLandlock()
 	noSupervisor := probeSupervisor(&l)
-	noNamespaces := probeNamespaces()
+	if l.Supervisor && managesAllFiles() { // a container may lack the IDs
+		l.Users = probeNamespaces(mapUsers) == nil
+	}
+	var noNamespaces error
+	if !l.Users {
+		noNamespaces = probeNamespaces(mapOwnIDs)
+	}
 	if noNamespaces == nil && noSupervisor != nil {
 		noNamespaces = probeFilter(l)
 	}
@@ -89,11 +95,11 @@ func tryLandlock(abi int) error {
 		return err
 	}
 	defer rules.close()
-	return afterSetUp(func() error { return restrictThread(nil, rules) }, func() error { return nil })
+	return afterSetUp(func() error { return restrictThread(nil, rules, 0) }, func() error { return nil })
 }
 
 func probeFilter(l Layers) error {
-	return afterSetUp(func() error { return restrictThread(nil, nil) }, func() error {
+	return afterSetUp(func() error { return restrictThread(nil, nil, 0) }, func() error {
 		listener, err := newFilter(&Policy{Layers: l}, os.Getpid(), unix.Gettid()).install(l)
 		if listener != nil {
 			err = listener.Close()
@@ -156,12 +162,13 @@ func init() {
 	syscall.Exit(0) // unlike os.Exit, this does not pause under the race detector
 }
 
-func probeNamespaces() error {
+func probeNamespaces(mapIDs func(*syscall.SysProcAttr)) error {
 	if os.Getenv(noNamespacesVar) != "" {
 		return errors.New(noNamespacesVar + " is set")
 	}
 	cmd := &exec.Cmd{Path: "/proc/self/exe", Args: []string{probeName}, Env: []string{}, SysProcAttr: &syscall.SysProcAttr{}}
 	(&Policy{Layers: Layers{Namespaces: true}}).Isolate(cmd.SysProcAttr)
+	mapIDs(cmd.SysProcAttr)
 	out, err := cmd.Output()
 	if err == nil {
 		return nil

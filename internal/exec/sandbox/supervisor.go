@@ -115,7 +115,7 @@ func (s *supervisor) decide(c *call) error {
 		return s.listen(c)
 
 	case unix.SYS_OPENAT:
-		return s.openShared(c)
+		return s.open(c)
 	case unix.SYS_LINKAT:
 		return s.linkShared(c)
 	case unix.SYS_UNLINKAT:

@@ -179,6 +179,9 @@ func (f *filter) socketRules(p *Policy) {
 		listInterfaces = fail(unix.EOPNOTSUPP) // with EACCES, ZeroMQ aborts when it binds a socket
 		f.Always(notify, unix.SYS_BIND)
 	}
+	if p.hasUsers() { // useradd and su go on only if the kernel seems to have no audit log
+		clauses = append(clauses, when(fail(unix.EPROTONOSUPPORT), equals(0, unix.AF_NETLINK), equals(2, unix.NETLINK_AUDIT)))
+	}
 	clauses = append(clauses, when(listInterfaces, equals(0, unix.AF_NETLINK), equals(2, unix.NETLINK_ROUTE)))
 	if !p.ownNetwork() {
 		f.Always(p.supervisedOr(allow), unix.SYS_LISTEN)
@@ -220,6 +223,7 @@ func (f *filter) chmodRule(p *Policy, number uint32, mode int) {
 // openClauses decide a call that opens a file. Its mode follows its flags.
 func (p *Policy) openClauses(flags int) []clause {
 	clauses := append(setID(denied, flags+1, hasFlags(flags, unix.O_CREAT)), setID(denied, flags+1, hasFlags(flags, unix.O_TMPFILE))...)
+	clauses = append(clauses, p.gpuOpenClauses(flags)...)
 	// These are the flags with which shm_open, sem_open and mkstemp open files. Other opens are too frequent to
 	// supervise.
 	shared := p.withoutNamespaces(notify)

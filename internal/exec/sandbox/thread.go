@@ -46,9 +46,9 @@ func afterSetUp(setUp, f func() error) error {
 	return <-done
 }
 
-// restrictThread limits the calling thread's access to files, and drops its capabilities. The view and the
-// rules may be nil.
-func restrictThread(v *rootfs.View, rules *ruleset) error {
+// restrictThread limits the calling thread's access to files, and drops all capabilities but those in keep.
+// The view and the rules may be nil.
+func restrictThread(v *rootfs.View, rules *ruleset, keep uint32) error {
 	if err := v.Enter(); err != nil {
 		return err
 	}
@@ -56,16 +56,16 @@ func restrictThread(v *rootfs.View, rules *ruleset) error {
 	if err := unix.Prctl(unix.PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0); err != nil {
 		return fmt.Errorf("setting no_new_privs: %w", err)
 	}
-	if err := dropCapabilities(); err != nil {
+	if err := dropCapabilities(keep); err != nil {
 		return err
 	}
 	return rules.enforce()
 }
 
-// dropCapabilities drops all capabilities of the calling thread, including those that programs would inherit.
-func dropCapabilities() error {
-	var none [2]unix.CapUserData
-	if err := unix.Capset(&unix.CapUserHeader{Version: unix.LINUX_CAPABILITY_VERSION_3}, &none[0]); err != nil {
+// dropCapabilities drops the calling thread's capabilities except those in keep, and all that programs would inherit.
+func dropCapabilities(keep uint32) error {
+	sets := [2]unix.CapUserData{{Effective: keep, Permitted: keep}}
+	if err := unix.Capset(&unix.CapUserHeader{Version: unix.LINUX_CAPABILITY_VERSION_3}, &sets[0]); err != nil {
 		return fmt.Errorf("dropping capabilities: %w", err)
 	}
 	return nil

@@ -164,7 +164,7 @@ func (r *stageRequest) prepare() (rootfs.Placement, error) {
 		return rootfs.Placement{}, err
 	}
 	if os.Geteuid() != 0 {
-		if err := dropCapabilities(); err != nil {
+		if err := dropCapabilities(0); err != nil {
 			return rootfs.Placement{}, err
 		}
 	}

@@ -166,11 +166,12 @@ func (d *Draft) replace(path string, content []byte) error {
 }
 
 // put adds an entry and its parents. A parent takes precedence over the image's, so it has the mode of that.
+// All users can pass through it, because the node's directory is often below /root.
 func (d *Draft) put(path string, e entry) {
 	if dir := filepath.Dir(path); dir != "/" {
 		parent := entry{mode: fs.ModeDir | 0o755, opaque: true}
 		if mode, exists := d.mode(dir); exists && mode.IsDir() {
-			parent = entry{mode: mode | 0o700, opaque: d.added[dir].opaque}
+			parent = entry{mode: mode | 0o711, opaque: d.added[dir].opaque}
 		}
 		d.put(dir, parent)
 	}

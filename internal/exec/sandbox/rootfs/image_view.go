@@ -51,6 +51,9 @@ func (r *Root) NewView(dir, scratch string, layer *overlay.Layer, mounts []Mount
 	if err := draft.AddSettings(r.Home, network); err != nil {
 		return nil, fmt.Errorf("completing /etc and /tmp: %w", err)
 	}
+	if err := draft.AddLibraries(r.Libraries); err != nil {
+		return nil, fmt.Errorf("completing the linker's cache: %w", err)
+	}
 	for path, target := range StandardLinks {
 		draft.MakeLink(path, target)
 	}

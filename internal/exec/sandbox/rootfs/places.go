@@ -121,6 +121,8 @@ type Root struct {
 	Shared []string
 	// Files maps paths to the local files that appear there, read-only.
 	Files map[string]string
+	// Libraries lists those of the paths that the image's dynamic linker should know.
+	Libraries []string
 }
 
 // provider names the origin of the command's root directory in messages.
