@@ -12,6 +12,7 @@ import (
 	"github.com/meshnode/meshnode/internal/doctor/machine"
 	"github.com/meshnode/meshnode/internal/exec/sandbox"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
+	"github.com/meshnode/meshnode/internal/exec/tenant"
 	"github.com/meshnode/meshnode/internal/net/mesh"
 	"github.com/meshnode/meshnode/internal/net/mesh/nat"
 	"github.com/meshnode/meshnode/protocol"
@@ -35,7 +36,7 @@ const (
 const checkupWait = 2 * time.Second
 
 // Checkup checks the health of this node and its connections. It takes up to a few seconds, because
-// it queries other members; ctx can cut that short.
+// it queries other members and tries the GPU driver; ctx can cut that short.
 func (n *Node) Checkup(ctx context.Context) []Finding {
 	f := checkup.Facts{
 		Self: n.ID(), Version: n.cfg.Version, Exec: n.cfg.AllowExec, Guards: subprocess.SystemGuards(),
@@ -48,6 +49,10 @@ func (n *Node) Checkup(ctx context.Context) []Finding {
 	f.NoRankNetwork = n.offer.noRankNetwork
 	f.Layers, f.NoLayers = sandbox.Probe()
 	incomplete := n.askMembers(ctx, &f)
+	if n.tenants != nil && len(f.GPUs) > 0 {
+		confined := n.tenants.Guard(n.children.Run, tenant.Tenant{Name: n.ID().String(), Sealed: true})
+		f.Driver = n.driverTrial.Findings(ctx, confined, f.GPUs[0])
+	}
 	f.Future.Names, f.Future.Ahead = n.entries.Future()
 
 	f.Now = time.Now()

@@ -26,6 +26,7 @@ import (
 	"github.com/meshnode/meshnode/internal/data/repair"
 	"github.com/meshnode/meshnode/internal/data/replica"
 	"github.com/meshnode/meshnode/internal/doctor/actors"
+	"github.com/meshnode/meshnode/internal/doctor/checkup"
 	"github.com/meshnode/meshnode/internal/doctor/exposure"
 	"github.com/meshnode/meshnode/internal/exec/command"
 	"github.com/meshnode/meshnode/internal/exec/envcache"
@@ -118,6 +119,7 @@ type services struct {
 
 	secrets      *secret.Store
 	children     *subprocess.Pool
+	driverTrial  checkup.DriverTrial
 	tenants      *tenant.Set // nil without a sandbox
 	offer        *offer
 	runner       *task.Runner

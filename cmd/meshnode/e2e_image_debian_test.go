@@ -10,6 +10,7 @@ import (
 	"net"
 	"os"
 	"os/exec"
+	"runtime"
 	"slices"
 	"strconv"
 	"strings"
@@ -17,6 +18,7 @@ import (
 
 	"golang.org/x/crypto/bcrypt"
 
+	"github.com/meshnode/meshnode/internal/cli/oci/ocitest"
 	"github.com/meshnode/meshnode/internal/testkit/needs"
 )
 
@@ -204,4 +206,36 @@ func variablesOf(t *testing.T, file string) []string {
 		t.Fatalf("umoci has the variables %q", env)
 	}
 	return env
+}
+
+// installService builds a package that adds a user, and installs it from a repository in the image.
+const installService = `
+mkdir -p /srv/repo /srv/package/DEBIAN /srv/package/var/lib/served
+cd /srv/package/DEBIAN
+printf 'Package: served\nVersion: 1\nArchitecture: all\nMaintainer: Ada\nDescription: a service\n' >control
+printf '#!/bin/sh -e\nuseradd --system served\nchown served: /var/lib/served\n' >postinst
+chmod 755 postinst
+cd /srv/repo
+dpkg-deb --build ../package a.deb >&2
+cp ../package/DEBIAN/control Packages
+printf 'Filename: a.deb\nSize: %s\nSHA256: %.64s\n' $(stat -c %s a.deb) "$(sha256sum a.deb)" >>Packages
+rm -f /etc/apt/sources.list.d/*
+echo 'deb [trusted=yes] copy:/srv/repo ./' >/etc/apt/sources.list
+apt-get update >&2
+apt-get install -y served >&2
+su served -c 'touch /var/lib/served/data'
+stat -c %U /var/lib/served/data
+`
+
+// TestDebianImageInstallsPackages runs apt-get, which downloads as another user, in the sandbox of root's node.
+func TestDebianImageInstallsPackages(t *testing.T) {
+	needs.Time(t, "it unpacks Debian")
+	debian := os.Getenv(debianVar)
+	if debian == "" || os.Geteuid() != 0 {
+		needs.NotRun(t, "it needs root and %s, which bash .ci/long images builds", debianVar)
+	}
+	m := &imageMesh{machine: newMachine(t), registry: ocitest.NewRegistry(t)}
+	ref, _ := m.registry.Push("debian", ocitest.Image{OS: "linux", Arch: runtime.GOARCH, Layers: [][]byte{contentOf(t, debian)}})
+	p := m.startSubmitter("a", "--sandbox")
+	wantOutput(t, p.expect(t.TempDir(), 0, "", "submit", "--wait", "--image", ref, "--", "sh", "-ec", installService), "served")
 }

@@ -51,7 +51,8 @@ type Facts struct {
 	Pause     *api.Pause // of this node, or nil
 	Peers     []api.Peer
 
-	NoRankNetwork error // why ranks cannot have a private network
+	Driver        []Finding // see DriverTrial
+	NoRankNetwork error     // why ranks cannot have a private network
 
 	Exposure       api.Exposure
 	PortableActors []string // the durable actors whose majority needs a portable node
@@ -64,7 +65,7 @@ func (f Facts) Findings() []Finding {
 		port(f.Mesh, f.Reach), clock(f.Now, f.Clocks), future(f.Future), versions(f.Mesh, f.Version),
 		certificate(f.Mesh.Until, f.Mesh.Roles, f.Now), members(f.Mesh),
 		space(f.Store), copies(f.Short, len(groupPeers(f.Mesh).lost)), files(f.Store), slots(f.Resources), memory(f.Resources),
-		gpus(f.GPUs, f.GPUError), pauses(f.Pause, f.Peers), confinement(f.Sandbox), isolation(f.Exec, f.Guards),
+		gpus(f.GPUs, f.GPUError), f.Driver, pauses(f.Pause, f.Peers), confinement(f.Sandbox), isolation(f.Exec, f.Guards),
 		mounts(f.Exec || f.Sandbox != nil, f.NoMounts), ranks(f.Exec || f.Sandbox != nil, f.NoRankNetwork),
 		images(f.Exec || f.Sandbox != nil, f.NoImages), kernel(f.Layers, f.NoLayers), jobs(f.waitingWithNames()), lasting(f.Lasting, f.Now),
 		outages(f.Actors, f.Mesh), portables(f.Exposure, f.PortableActors), refused(f.Refused),
