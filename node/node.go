@@ -10,6 +10,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/internal/base/lifetime"
+	"github.com/meshnode/meshnode/internal/doctor/checkup"
 	"github.com/meshnode/meshnode/internal/exec/command"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
 	"github.com/meshnode/meshnode/internal/exec/wasm"
@@ -31,6 +32,8 @@ type Node struct {
 	release func() error // closes the services once
 	runErr  error
 	ownsRun bool // Start called Run, so only Close can report its error
+
+	driverTrial checkup.DriverTrial
 }
 
 // New opens a node's directory and prepares the node. It sends nothing before Run. It fails with

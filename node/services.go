@@ -26,7 +26,6 @@ import (
 	"github.com/meshnode/meshnode/internal/data/repair"
 	"github.com/meshnode/meshnode/internal/data/replica"
 	"github.com/meshnode/meshnode/internal/doctor/actors"
-	"github.com/meshnode/meshnode/internal/doctor/checkup"
 	"github.com/meshnode/meshnode/internal/doctor/exposure"
 	"github.com/meshnode/meshnode/internal/exec/command"
 	"github.com/meshnode/meshnode/internal/exec/envcache"
@@ -119,7 +118,6 @@ type services struct {
 
 	secrets      *secret.Store
 	children     *subprocess.Pool
-	driverTrial  checkup.DriverTrial
 	tenants      *tenant.Set // nil without a sandbox
 	offer        *offer
 	runner       *task.Runner
