@@ -18,7 +18,7 @@ const (
 	// driverTimeout bounds a trial. A driver takes seconds to wake a card.
 	driverTimeout = 20 * time.Second
 	// The dashboard asks every few seconds, so the result of a trial is kept for a while.
-	keepSuccess, keepFailure = 10 * time.Minute, 15 * time.Second
+	keepResult = 10 * time.Minute
 )
 
 // These commands print one word for their outcome, and then any details. Neither takes memory on the card. For
@@ -52,18 +52,16 @@ func (d *DriverTrial) Findings(ctx context.Context, run subprocess.Runner, devic
 		return []Finding{problem(driverCheck, Warn, "CUDA cannot start in the sandbox, because /dev/nvidia-uvm is missing", sandbox.UVMRemedy)}
 	}
 
-	d.mu.Lock()
+	if !d.mu.TryLock() { // a driver that hangs must not hold up every caller
+		return []Finding{problem(driverCheck, Warn, "another check is still starting the driver", "run meshnode doctor again")}
+	}
 	defer d.mu.Unlock()
 	if time.Now().After(d.until) {
 		d.result = tryDriver(ctx, run, device)
-		switch {
-		case ctx.Err() != nil:
+		if ctx.Err() != nil {
 			return nil
-		case d.result.Level == OK:
-			d.until = time.Now().Add(keepSuccess)
-		default:
-			d.until = time.Now().Add(keepFailure)
 		}
+		d.until = time.Now().Add(keepResult)
 	}
 	return []Finding{d.result}
 }

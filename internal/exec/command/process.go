@@ -73,6 +73,10 @@ func (h *handler) startCommand(t *task, what shell) (*process, error) {
 		c.closePipes()
 		return nil, fmt.Errorf("creating a pipe: %w", err)
 	}
+	if err := t.admitUsers(theirs); err != nil {
+		c.closePipes()
+		return nil, fmt.Errorf("admitting the image's users: %w", err)
+	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	var launched *exec.Cmd // unlike c.cmd, never the process that only prepares its places
@@ -105,6 +109,22 @@ func (h *handler) startCommand(t *task, what shell) (*process, error) {
 	c.started = time.Now()
 	h.admitVisitors(c, launched)
 	return c, nil
+}
+
+// admitUsers lets the further users of an image reopen the streams, as /dev/stdout, and read a rank's host files.
+func (t *task) admitUsers(streams [3]*os.File) error {
+	if !t.Sandbox.HasUsers() {
+		return nil
+	}
+	for _, pipe := range streams {
+		if err := pipe.Chmod(0o666); err != nil {
+			return err
+		}
+	}
+	if t.Rank.Path == "" {
+		return nil
+	}
+	return os.Chmod(t.Rank.Path, 0o755) // its parent is private
 }
 
 // pipes creates the three standard streams and returns the command's ends.

@@ -83,6 +83,7 @@ func (d *taskDir) list(t *task, e *shellcmd.Command) ([]workspace.File, error) {
 // openTaskDir provides a filled directory for a command. It blocks forever if the child is exiting.
 func (h *handler) openTaskDir(t *task, e *shellcmd.Command, in io.Reader) error {
 	h.mu.Lock()
+	h.dir.SetPublic(t.Sandbox.HasUsers())
 	err := h.dir.Open(t.Dir, t.Files.keptFor())
 	h.root = h.dir.Path()
 	h.mu.Unlock()

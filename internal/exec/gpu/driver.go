@@ -70,10 +70,20 @@ func isNative(path string) bool {
 }
 
 // SearchDirs returns the directories of LD_LIBRARY_PATH that hold the driver. Some clouds provide it only that way.
-// The other directories would replace a task's libraries with those of the node's owner.
+// It omits those in which the linker finds the driver anyway, because all libraries of a directory in that variable
+// take precedence over a task's own.
 func SearchDirs(getenv func(string) string) []string {
-	lacksDriver := func(dir string) bool { return len(librariesIn(dir)) == 0 }
-	return slices.DeleteFunc(filepath.SplitList(getenv("LD_LIBRARY_PATH")), lacksDriver)
+	dirs := filepath.SplitList(getenv("LD_LIBRARY_PATH"))
+	return slices.DeleteFunc(dirs, func(dir string) bool { return len(librariesIn(dir)) == 0 || linkerSearches(dir) })
+}
+
+// linkerSearches reports whether a directory has the C library, or a driver that is in the linker's cache.
+func linkerSearches(dir string) bool {
+	if _, err := os.Stat(filepath.Join(dir, "libc.so.6")); err == nil {
+		return true
+	}
+	cache, _ := os.ReadFile("/etc/ld.so.cache") // not every system has one
+	return strings.Contains(string(cache), "\x00"+filepath.Join(dir, "libcuda.so.1")+"\x00")
 }
 
 // librariesIn returns the names of the driver's libraries in a directory.

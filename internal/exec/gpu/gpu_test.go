@@ -119,3 +119,15 @@ func TestSearchDirs(t *testing.T) {
 		t.Errorf("got %q", got)
 	}
 }
+
+func TestSearchDirsOmitsTheSystems(t *testing.T) {
+	dir := t.TempDir()
+	for _, name := range []string{"libcuda.so.1", "libc.so.6"} {
+		if err := os.WriteFile(dir+"/"+name, nil, 0o644); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if got := SearchDirs(func(string) string { return dir }); len(got) > 0 {
+		t.Errorf("got %q", got)
+	}
+}

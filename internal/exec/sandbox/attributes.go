@@ -42,7 +42,7 @@ func (s *supervisor) changeable(c *call, t target) (st unix.Stat_t, err error) {
 	if err := unix.Fstat(t.fd, &st); err != nil {
 		return st, err
 	}
-	if s.box.policy.hasUsers() { // the kernel refuses the files of users that are not mapped
+	if s.box.policy.HasUsers() { // the kernel refuses the files of users that are not mapped
 		if !c.actsFor(int(st.Uid)) {
 			return st, unix.EPERM
 		}
@@ -75,8 +75,8 @@ func (s *supervisor) chown(c *call, t target, user, group int) error {
 	switch {
 	case err != nil:
 		return err
-	case s.box.policy.hasUsers() && s.box.owns(t):
-		return giveAway(c, t, user, group)
+	case s.box.policy.HasUsers():
+		return s.giveAway(c, t, &st, owner{user, group})
 	case os.Geteuid() == 0:
 		return nil
 	}
@@ -88,18 +88,18 @@ func (s *supervisor) chown(c *call, t target, user, group int) error {
 	return nil
 }
 
-// giveAway changes the owner of one of the command's own files. That has no effect for an ID that is not mapped,
-// or in a mount of the shared tree, which stores no owners.
-func giveAway(c *call, t target, user, group int) error {
-	if user != -1 && !c.actsFor(user) {
+// giveAway changes the owner of one of the command's own files. In the paths that the node's owner has opened, it
+// only returns to root what a further user has created.
+func (s *supervisor) giveAway(c *call, t target, st *unix.Stat_t, to owner) error {
+	switch {
+	case to.user != unchanged && !c.actsFor(to.user):
 		return unix.EPERM
-	}
-	var system unix.Statfs_t
-	if unix.Fstatfs(t.fd, &system) == nil && system.Type == unix.FUSE_SUPER_MAGIC {
+	case isSharedTree(t):
 		return nil
-	}
-	if err := unix.Fchownat(t.fd, "", user, group, unix.AT_EMPTY_PATH); err != unix.EINVAL {
-		return err
+	case s.box.owns(t):
+		return s.owners.give(t, to)
+	case st.Uid != 0 && to.user == 0:
+		_ = owner{}.give(t) // the kernel refuses the files of the machine's users
 	}
 	return nil
 }

@@ -89,7 +89,7 @@ func (h *Helper) Open(p *Policy, dir string, l rootfs.Layout) (_ *Box, err error
 	if err := l.MissingTree(b.placement); err != nil {
 		return nil, err
 	}
-	if p.hasUsers() {
+	if p.HasUsers() {
 		if err := b.admitUsers(); err != nil {
 			return nil, err
 		}

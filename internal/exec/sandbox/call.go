@@ -58,13 +58,13 @@ type call struct {
 // int returns an argument of the C type int.
 func (c *call) int(i int) int { return int(int32(c.args[i])) }
 
-// answer ends the call with a result of decide.
-func (c *call) answer(result error) {
+// answer ends the call with a result of decide. The answer is lost if the caller was killed or interrupted.
+func (c *call) answer(result error) (lost bool) {
 	r := response{id: c.id, value: int64(c.value)}
 	switch result {
 	case nil:
 	case errAnswered:
-		return
+		return false
 	case errContinue:
 		r.flags = unix.SECCOMP_USER_NOTIF_FLAG_CONTINUE
 	default:
@@ -72,7 +72,8 @@ func (c *call) answer(result error) {
 		errors.As(result, &errno)
 		r.errno = -int32(errno)
 	}
-	_, _ = c.s.request(unix.SECCOMP_IOCTL_NOTIF_SEND, unsafe.Pointer(&r)) // fails if the caller was killed
+	_, err := c.s.request(unix.SECCOMP_IOCTL_NOTIF_SEND, unsafe.Pointer(&r))
+	return err != nil
 }
 
 // checkWaiting fails if the caller is gone. Its ID may then have been reused, so whatever was

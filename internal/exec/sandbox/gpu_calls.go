@@ -4,7 +4,9 @@ package sandbox
 
 import (
 	"os"
+	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 
 	"golang.org/x/sys/unix"
@@ -22,6 +24,21 @@ var threadName = regexp.MustCompile(`^/proc/(self|\d+)/(task/\d+/comm)$`)
 // writesProc reports whether the command may write to /proc.
 func (p *Policy) writesProc() bool { return len(p.GPUs) > 0 && os.Geteuid() != 0 }
 
+// driverVersion finds the major version in the description of NVIDIA's module.
+var driverVersion = regexp.MustCompile(`\s(\d{3,})\.\d`)
+
+// needsThreadNames reports whether a driver may fail without them. Commands with other drivers are spared the
+// supervision of their opens, which a signal can interrupt.
+func needsThreadNames(devices []string, version string) bool {
+	const firstVersion = 570
+	if m := driverVersion.FindStringSubmatch(version); m != nil {
+		if major, _ := strconv.Atoi(m[1]); major < firstVersion {
+			return false
+		}
+	}
+	return slices.ContainsFunc(devices, func(path string) bool { return filepath.Base(path) == "nvidiactl" })
+}
+
 // gpuOpenClauses select the further calls that the supervisor sees when a command with GPUs opens a file.
 func (p *Policy) gpuOpenClauses(flags int) []clause {
 	if len(p.GPUs) == 0 || !p.Layers.Supervisor {
@@ -30,7 +47,8 @@ func (p *Policy) gpuOpenClauses(flags int) []clause {
 	opens := func(mode uint32) condition {
 		return seccomp.Masked(flags, unix.O_ACCMODE|unix.O_EXCL|unix.O_APPEND, mode)
 	}
-	if p.writesProc() { // NCCL opens the shared memory of its peers without shm_open
+	version, _ := os.ReadFile("/proc/driver/nvidia/version")
+	if p.writesProc() || !needsThreadNames(p.GPUs, string(version)) { // NCCL opens the shared memory of its peers without shm_open
 		return []clause{when(p.withoutNamespaces(notify), opens(unix.O_RDWR))}
 	}
 	return []clause{when(notify, opens(unix.O_RDWR)), when(notify, opens(unix.O_WRONLY))}

@@ -34,3 +34,6 @@ func (p *Policy) Confines() bool { return p != nil && !p.Unconfined }
 
 // MayRead reports whether the command may read a path without links. With a nil policy it may.
 func (p *Policy) MayRead(path string) bool { return !p.Confines() || p.readable(path) }
+
+// HasUsers reports whether the command can switch users. Without a supervisor, it could give away the owner's files.
+func (p *Policy) HasUsers() bool { return p != nil && p.Image && p.Layers.Users && p.Layers.Supervisor }

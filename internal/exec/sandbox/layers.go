@@ -30,6 +30,8 @@ type Layers struct {
 	Users bool `cbor:"5,keyasint"`
 	// NoNamespaces says why namespaces are not in use, and what would allow them.
 	NoNamespaces string `cbor:"-"`
+	// NoUsers says why root could not map further users.
+	NoUsers string `cbor:"-"`
 }
 
 // String lists the layers.
@@ -52,6 +54,9 @@ func (l Layers) Gaps() (gaps []string) {
 	if !l.Namespaces {
 		gaps = append(gaps, "without namespaces, commands have no /tmp, no new terminals and no loopback interface of their own, "+
 			"and can see every command line, whether a path exists, and all GPUs if they reserve one ("+l.NoNamespaces+")")
+	}
+	if l.Namespaces && l.NoUsers != "" {
+		gaps = append(gaps, "commands in images cannot switch to further users, because "+l.NoUsers)
 	}
 	if l.Landlock == 0 {
 		gaps = append(gaps, "without Landlock, commands can write to named pipes and devices that --sandbox-read opens")

@@ -44,7 +44,7 @@ func (p *Policy) isolateFully(attr *syscall.SysProcAttr) {
 	if p.ownNetwork() {
 		attr.Cloneflags |= unix.CLONE_NEWNET
 	}
-	if p.hasUsers() {
+	if p.HasUsers() {
 		mapUsers(attr)
 	} else {
 		mapOwnIDs(attr)

@@ -35,7 +35,11 @@ var probeOnce = sync.OnceValues(func() (Layers, error) {
 	l.Landlock, noLandlock = probeLandlock()
 	noSupervisor := probeSupervisor(&l)
 	if l.Supervisor && managesAllFiles() { // a container may lack the IDs
-		l.Users = probeNamespaces(mapUsers) == nil
+		err := probeNamespaces(mapUsers)
+		l.Users = err == nil
+		if err != nil {
+			l.NoUsers, _, _ = strings.Cut(err.Error(), "; ") // the remedy is for namespaces
+		}
 	}
 	var noNamespaces error
 	if !l.Users {

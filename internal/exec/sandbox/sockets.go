@@ -45,6 +45,14 @@ func (s *supervisor) send(c *call, parse func(datagram.Sender, [6]uint64) *datag
 	if m == nil {
 		return errContinue
 	}
+	fd, err := c.duplicate(c.int(0))
+	if err != nil {
+		return err
+	}
+	defer unix.Close(fd)
+	if kind, _ := unix.GetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_TYPE); kind != unix.SOCK_SEQPACKET {
+		return errContinue // it is not from the exchange
+	}
 	c.value, err = s.datagrams.Send(from, m)
 	return err
 }
@@ -74,9 +82,11 @@ func (s *supervisor) bind(c *call) error {
 	return s.noteRefusal(s.loopback.Bind(fd, at))
 }
 
-// noteRefusal records for Box.Hints whether the guard has refused a call, and returns the call's result.
+// noteRefusal records for Box.Hints that the guard has refused a call, and returns the call's result.
 func (s *supervisor) noteRefusal(result error) error {
-	s.networkRefused.Store(errors.Is(result, loopback.ErrRefused))
+	if errors.Is(result, loopback.ErrRefused) {
+		s.networkRefused.Store(true)
+	}
 	return result
 }
 
@@ -111,6 +121,7 @@ func (s *supervisor) connectTo(c *call, fd int, address []byte) error {
 		return unix.EPERM
 	case p.noNetwork():
 		to, _ := loopback.ParseAddress(address) // the guard refuses the zero value
+		s.networkRefused.Store(false)
 		return s.noteRefusal(s.loopback.Connect(fd, to))
 	}
 	_, _, errno := unix.Syscall(unix.SYS_CONNECT, uintptr(fd), uintptr(unsafe.Pointer(&address[0])), uintptr(len(address)))

@@ -34,6 +34,8 @@ type supervisor struct {
 	done     chan struct{} // closed when run has returned
 
 	datagrams datagram.Exchange // belongs to run
+	owners    pendingOwners     // belongs to run
+	restarts  restarts          // belongs to run
 	loopback  *loopback.Guard   // decides TCP for a command without namespaces and without the network
 
 	networkRefused atomic.Bool // the last attempt to connect failed because of the sandbox
@@ -45,6 +47,8 @@ func supervise(listener *os.File, b *Box) *supervisor {
 	conn, _ := listener.SyscallConn() // fails only for a nil file
 	s := &supervisor{box: b, listener: listener, conn: conn, blocking: make(chan struct{}, maxBlocking), done: make(chan struct{})}
 	s.loopback = loopback.NewGuard(b.policy.Port)
+	s.owners = pendingOwners{}
+	s.restarts = restarts{}
 	go s.run()
 	return s
 }
@@ -77,8 +81,19 @@ func (s *supervisor) run() {
 		}
 		if received == nil { // otherwise a signal interrupted the caller or this thread
 			c.modernize()
-			c.answer(s.decide(c))
+			s.serve(c)
 		}
+	}
+}
+
+func (s *supervisor) serve(c *call) {
+	var result error
+	if !s.restarts.resume(c) {
+		result = s.decide(c)
+	}
+	lost := c.answer(result)
+	if lost && result == nil && s.box.policy.Layers.Interruptible {
+		s.restarts.expect(c)
 	}
 }
 
@@ -100,6 +115,8 @@ func (s *supervisor) decide(c *call) error {
 
 	case unix.SYS_FCHMOD, unix.SYS_FCHMODAT, unix.SYS_FCHMODAT2, unix.SYS_FCHOWN, unix.SYS_FCHOWNAT, unix.SYS_UTIMENSAT:
 		return s.box.inView(func() error { return s.changeAttributes(c) })
+	case unix.SYS_SETUID, unix.SYS_SETFSUID, unix.SYS_SETREUID, unix.SYS_SETRESUID:
+		return s.switchUser()
 
 	case unix.SYS_SOCKET:
 		return s.socket(c)

@@ -3,6 +3,8 @@
 package sandbox
 
 import (
+	"math"
+
 	"golang.org/x/sys/unix"
 
 	"github.com/meshnode/meshnode/internal/exec/sandbox/seccomp"
@@ -104,6 +106,11 @@ func newFilter(p *Policy, helper, thread int) filter {
 	f.chmodRule(p, unix.SYS_FCHMODAT, 2)
 	f.chmodRule(p, unix.SYS_FCHMODAT2, 2)
 	f.Always(p.supervisedOr(allow), unix.SYS_FCHOWN, unix.SYS_FCHOWNAT)
+	if p.HasUsers() {
+		for number, user := range userCalls {
+			f.Rule(number, notify, when(allow, equals(user, 0)), when(allow, equals(user, math.MaxUint32)))
+		}
+	}
 	f.Always(p.withoutNamespaces(notify), unix.SYS_UTIMENSAT)
 	f.Always(p.withoutNamespaces(fail(unix.ENOSYS)), absentWithoutNamespaces...)
 	f.archRules(p)
@@ -179,7 +186,7 @@ func (f *filter) socketRules(p *Policy) {
 		listInterfaces = fail(unix.EOPNOTSUPP) // with EACCES, ZeroMQ aborts when it binds a socket
 		f.Always(notify, unix.SYS_BIND)
 	}
-	if p.hasUsers() { // useradd and su go on only if the kernel seems to have no audit log
+	if p.HasUsers() { // useradd and su go on only if the kernel seems to have no audit log
 		clauses = append(clauses, when(fail(unix.EPROTONOSUPPORT), equals(0, unix.AF_NETLINK), equals(2, unix.NETLINK_AUDIT)))
 	}
 	clauses = append(clauses, when(listInterfaces, equals(0, unix.AF_NETLINK), equals(2, unix.NETLINK_ROUTE)))

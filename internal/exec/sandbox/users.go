@@ -30,12 +30,9 @@ const (
 	fileCapabilities = 1<<unix.CAP_DAC_OVERRIDE | 1<<unix.CAP_FOWNER
 )
 
-// hasUsers reports whether the command can switch users. Without a supervisor, it could give away the owner's files.
-func (p *Policy) hasUsers() bool { return p.Image && p.Layers.Users && p.Layers.Supervisor }
-
 // capabilities returns those that the command has in its user namespace.
 func (p *Policy) capabilities() uint32 {
-	if p.hasUsers() {
+	if p.HasUsers() {
 		return userCapabilities
 	}
 	return 0

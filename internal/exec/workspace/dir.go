@@ -48,6 +48,7 @@ type Dir struct {
 	key     string            // identifies files; "" if they must be listed again
 	files   map[string]File   // the shared ones, by name
 	entries map[string]*entry // by name; "." is the directory itself
+	public  bool              // see SetPublic
 	dirty   bool              // the state of a directory may differ from its entry
 	fresh   bool              // a shared file was written since the clock last ticked
 	sealed  time.Time         // no task has had the current shared files before then
@@ -122,7 +123,7 @@ func (d *Dir) Withhold(name string) error {
 
 // place creates an entry and its parents, in place of whatever has their names.
 func (d *Dir) place(e *entry, content filetree.Content) error {
-	old, wanted := d.entries[e.Name], e.unsealed()
+	old, wanted := d.entries[e.Name], d.unsealed(e.File)
 	change := filetree.Change{New: &wanted}
 	switch {
 	case old != nil && old.Folder && e.Folder:
@@ -171,8 +172,8 @@ func (d *Dir) Seal() error {
 	var changes []filetree.Change
 	for _, e := range d.entries {
 		if e.Folder && !e.withheld {
-			attrs := cmp.Or(e.Attrs, shellcmd.NewAttrs(0o700, time.Now()))
-			old := e.unsealed()
+			attrs := cmp.Or(e.Attrs, shellcmd.NewAttrs(d.defaultMode(0o755), time.Now()))
+			old := d.unsealed(e.File)
 			sealed := filetree.Entry{Name: e.Name, Mode: fs.ModeDir | attrs.Mode(), ModTime: attrs.ModTime()}
 			changes = append(changes, filetree.Change{Old: &old, New: &sealed})
 		}

@@ -60,11 +60,11 @@ func (d *Dir) update() error {
 	var have, want filetree.Listing
 	for name, e := range d.entries {
 		if name != "." {
-			have = append(have, e.unsealed())
+			have = append(have, d.unsealed(e.File))
 		}
 	}
 	for _, f := range d.files {
-		want = append(want, f.unsealed())
+		want = append(want, d.unsealed(f))
 	}
 	changes := filetree.Diff(have, want)
 	err := d.apply(changes, func(e *filetree.Entry) filetree.Content { return filetree.Content{Path: d.files[e.Name].Path} })
@@ -88,7 +88,7 @@ func (d *Dir) update() error {
 }
 
 // unsealed describes a file as it is before Seal, when directories are still private and writable.
-func (f File) unsealed() filetree.Entry {
+func (d *Dir) unsealed(f File) filetree.Entry {
 	e := filetree.Entry{Name: f.Name}
 	switch {
 	case f.Folder:
@@ -102,11 +102,26 @@ func (f File) unsealed() filetree.Entry {
 		e.Mode = f.Attrs.Mode()
 		e.ModTime = f.Attrs.ModTime()
 	case f.Exec:
-		e.Mode = 0o700
+		e.Mode = d.defaultMode(0o755)
 	default:
-		e.Mode = 0o600
+		e.Mode = d.defaultMode(0o644)
 	}
 	e.Size = f.Size
 	e.Content = cmp.Or(f.content, f.Path)
 	return e
+}
+
+// SetPublic says whether all users may read the entries that have no attributes. It must precede Open.
+func (d *Dir) SetPublic(public bool) {
+	if public != d.public {
+		d.Remove()
+	}
+	d.public = public
+}
+
+func (d *Dir) defaultMode(public fs.FileMode) fs.FileMode {
+	if d.public {
+		return public
+	}
+	return public & 0o700
 }

@@ -17,8 +17,8 @@ var ErrRefused = fmt.Errorf("the address is outside the sandbox: %w", unix.EACCE
 
 // Guard decides the TCP calls of one command.
 //
-// The command's ports are its job's, and those that the kernel has chosen for it. It cannot pick another, at which
-// the machine's programs may expect a service. A port stays the command's after its socket is closed, because
+// The command's ports are its job's, and those that the kernel has chosen for it. It cannot name another, but
+// may in time get any free ephemeral port. A port stays the command's after its socket is closed, because
 // programs such as Jupyter find a free port in one process and listen in another. Any process of the machine may
 // take the port in between, so each use checks who listens there.
 type Guard struct {
@@ -81,6 +81,12 @@ func (g *Guard) Listen(fd, backlog int) error {
 
 // Connect connects a socket to one of the command's listeners. It blocks if the socket does.
 func (g *Guard) Connect(fd int, to netip.AddrPort) error {
+	switch to.Addr() { // programs connect to the address of a wildcard listener
+	case netip.IPv4Unspecified():
+		to = netip.AddrPortFrom(netip.AddrFrom4([4]byte{127, 0, 0, 1}), to.Port())
+	case netip.IPv6Unspecified():
+		to = netip.AddrPortFrom(netip.IPv6Loopback(), to.Port())
+	}
 	if err := g.checkTarget(unmap(to)); err != nil {
 		return err
 	}

@@ -52,6 +52,7 @@ func TestOwnPortLeadsOnlyToOwnListeners(t *testing.T) {
 		t.Helper()
 		want(t, g.Connect(newSocket(t, unix.AF_INET), at), wanted)
 		want(t, g.Connect(newSocket(t, unix.AF_INET6), mapped), wanted)
+		want(t, g.Connect(newSocket(t, unix.AF_INET), netip.AddrPortFrom(netip.IPv4Unspecified(), at.Port())), wanted)
 	}
 	wantConnect(unix.ECONNREFUSED)
 	want(t, g.Listen(server, 8), nil)

@@ -249,6 +249,9 @@ func (g *Grafter) find(paths []string, match func(string) bool) (string, bool) {
 func (g *Grafter) stage() (string, error) {
 	g.staged++
 	dir := filepath.Join(g.Layout.Staging, strconv.Itoa(g.staged))
+	if g.Layout.Root != nil { // an image may have further users; Staging keeps out the machine's
+		return dir, os.Mkdir(dir, 0o755)
+	}
 	return dir, os.Mkdir(dir, 0o700)
 }
 
