@@ -45,13 +45,16 @@ type DriverTrial struct {
 }
 
 // Findings tries a device with run, which must confine commands. It returns nothing if ctx ends first.
-func (d *DriverTrial) Findings(ctx context.Context, run subprocess.Runner, device protocol.GPU) []Finding {
+func (d *DriverTrial) Findings(ctx context.Context, run subprocess.Runner, device protocol.GPU, paused bool) []Finding {
 	var policy sandbox.Policy
 	policy.AllowGPUs([]string{device.ID})
 	if policy.LacksUVM() && !gpu.IsAMD(device) {
 		return []Finding{problem(driverCheck, Warn, "CUDA cannot start in the sandbox, because /dev/nvidia-uvm is missing", sandbox.UVMRemedy)}
 	}
 
+	if paused { // the owner may be using the card
+		return []Finding{ok(driverCheck, "not tried while the node is paused")}
+	}
 	if !d.mu.TryLock() { // a driver that hangs must not hold up every caller
 		return []Finding{problem(driverCheck, Warn, "another check is still starting the driver", "run meshnode doctor again")}
 	}
