@@ -65,13 +65,17 @@ type process struct {
 
 // startCommand starts a command in its own process group. The caller must call finish.
 func (h *handler) startCommand(t *task, what shell) (*process, error) {
-	what.env = t.Image.withDriver(what.env)
+	what.env = t.withDriver(what.env)
 	c := &process{shell: what, t: t, done: make(chan struct{}), over: make(chan struct{})}
 	theirs, err := c.pipes()
 	defer closeAll(theirs[:])
 	if err != nil {
 		c.closePipes()
 		return nil, fmt.Errorf("creating a pipe: %w", err)
+	}
+	if err := t.admitUsers(theirs); err != nil {
+		c.closePipes()
+		return nil, fmt.Errorf("admitting the image's users: %w", err)
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -105,6 +109,22 @@ func (h *handler) startCommand(t *task, what shell) (*process, error) {
 	c.started = time.Now()
 	h.admitVisitors(c, launched)
 	return c, nil
+}
+
+// admitUsers lets the further users of an image reopen the streams, as /dev/stdout, and read a rank's host files.
+func (t *task) admitUsers(streams [3]*os.File) error {
+	if !t.Sandbox.HasUsers() {
+		return nil
+	}
+	for _, pipe := range streams {
+		if err := pipe.Chmod(0o666); err != nil {
+			return err
+		}
+	}
+	if t.Rank.Path == "" {
+		return nil
+	}
+	return os.Chmod(t.Rank.Path, 0o755) // its parent is private
 }
 
 // pipes creates the three standard streams and returns the command's ends.
