@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/meshnode/meshnode/internal/exec/command"
+	"github.com/meshnode/meshnode/internal/exec/envsetup"
 	"github.com/meshnode/meshnode/internal/exec/netns"
 	"github.com/meshnode/meshnode/internal/exec/sandbox"
 	"github.com/meshnode/meshnode/protocol"
@@ -43,6 +44,9 @@ func probeOffer(c Config) *offer {
 	}
 	if runsCommands {
 		o.noImages = o.add(protocol.LabelImages, func(confined bool) error { return sandbox.ProbeImages(c.Dir, confined) })
+		for _, label := range envsetup.Labels() {
+			_ = o.add(label, func(bool) error { return nil }) // submitters can do without it
+		}
 	}
 	return o
 }

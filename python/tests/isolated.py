@@ -51,6 +51,7 @@ class ProgramTest(unittest.TestCase):
             "PATH": os.environ["PATH"],
             "MESHNODE_DIR": self.node_folder,
             "XDG_CACHE_HOME": str(self.home / "cache"),
+            "UV_OFFLINE": "1",  # PATH may have uv, and a public index may have the names of the fake packages
             "PYTHONDONTWRITEBYTECODE": "1",
         }
         (self.home / "project").mkdir(exist_ok=True)

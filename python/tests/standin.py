@@ -135,9 +135,11 @@ class _Session:
         stream = self.connection.makefile("rb")
         while (head := b"".join(iter(lambda: stream.readline().strip(), b""))).startswith(b"HEAD"):  # a probe
             self.connection.sendall(b"HTTP/1.1 405 Method Not Allowed\r\nX-Meshnode-Strict: true\r\n\r\n")
-        if (route := head.partition(b" ")[2].partition(b" ")[0]).startswith((b"/v1/filesets", b"/v1/envs", b"/v1/fs/")):
+        route = head.partition(b" ")[2].partition(b" ")[0]
+        if route.startswith((b"/v1/filesets", b"/v1/envs", b"/v1/fs/", b"/v1/peers")):
             self.node.sessions.remove(self)
-            status, body = (200, self.node.cache.answer(route, head, stream)) if self.node.cache else (404, b"")
+            cache = None if route == b"/v1/peers" else self.node.cache
+            status, body = (200, cache.answer(route, head, stream)) if cache else (404, b"")
             with self.connection, stream:
                 self.connection.sendall(b"HTTP/1.1 %d -\r\nContent-Length: %d\r\n\r\n%s" % (status, len(body), body))
             return

@@ -51,9 +51,14 @@ class TestOtherPlatforms(MeshTest):
         self.assertEqual(sum("downloading core 2.0" in line for line in errors), 1, errors)
         self.assertEqual(self.run_program(program), (output, []))
 
+    def test_a_job_gets_the_same_version(self) -> None:
+        build_wheel(self.install_uv(), "core", "2.0", tag=NATIVE, requires=["shared"])
+        output, _ = self.run_program("print(*meshnode.submit(versions, ['core'], packages=['core']).results())")
+        self.assertEqual(output, ["2.0"])
+
     def test_package_without_a_build_names_the_cause_and_the_remedy(self) -> None:
-        for cause in ("uv, which could download a build for it, is not installed", "uv could not download core 2.0"):
-            output, errors = self.run_program("run(versions, 'core')")
+        for cause in ("uv, which could download a build for it, is not installed", "downloading core 2.0 failed: uv"):
+            output, errors = self.run_program("os.environ['PATH'] = ''; run(versions, 'core')")
             self.assertRegex(output[0], f"^ModuleNotFoundError: .*built for {FOREIGN}.*{cause}.*install it there")
             self.assertEqual(sum("is left out" in line for line in errors), 1, errors)
             if not (self.caller / "uv.py").exists():

@@ -202,12 +202,29 @@ class TestCommands(unittest.TestCase):
         output, _ = self.run_command("each", "--project", "tool", ":::", "a", cwd="p", VIRTUAL_ENV="")
         self.assertEqual(output, "2 src/edited.py\n")
 
+    def test_environment_of_another_platform(self) -> None:
+        foreign, native = "py3-none-macosx_11_0_nosucharch", f"py3-none-manylinux_2_17_{os.uname().machine}"
+        install(self.site, "app", tag=foreign, files={"app.py": "", "../../../bin/tool": "foreign\n"})
+        install(self.site, "meshnode", tag=foreign, files={"../../../bin/meshnode": "foreign\n"})
+        files = {"app.py": "version = 'native'", "app-1.0.data/scripts/tool": "native tool\n"}
+        build_wheel(self.home, "app", requires=["base"], tag=native, files=files)
+        build_wheel(self.home, "base", "4.0")
+        (self.home / "uv.toml").write_text("offline = true\nno-index = true\nfind-links = ['.']\n")
+        (self.home / "uv").symlink_to(uv.find_uv_bin())
+        command = f'{SHOW}; cd "$VIRTUAL_ENV/bin" && cat tool && test ! -e meshnode'
+        output, errors = self.run_command(
+            "submit", "--wait", "--python-env", "active", "--", command, PATH=f"{self.home}:{os.defpath}"
+        )
+        self.assertEqual(output, "native 4.0\nnative tool\n")
+        self.assertNotIn("incomplete", errors)
+
     def test_errors(self) -> None:
         _, errors = self.run_command("each", "--python-env", "missing.txt", "true", ":::", "a", status=255)
         self.assertRegex(errors, "(?s)missing.txt.*pass active")
         install(self.site, "core", tag="cp39-abi3-manylinux_2_17_nosucharch")
         _, errors = self.run_command("each", "--python-env", "active", "true", ":::", "a", status=255)
         self.assertRegex(errors, "core 1.0 cannot be copied.*nosucharch.*install that version there")
+        self.assertRegex(errors, "^meshnode: warning: the environment is incomplete for box1, box2.*\n  core 1.0: uv")
 
 
 class TestScriptBlocks(unittest.TestCase):

@@ -638,6 +638,7 @@ class TestCondaSet(unittest.TestCase):
         with tempfile.TemporaryDirectory() as folder:
             root = os.path.realpath(folder) + "/env"
             files = {"bin/tool": b"tool", "lib/libx.so.1": b"library", "include/x.h": b"unneeded", "lib/libx.so": b""}
+            files["include/python3.9/Python.h"] = b"header"
             records = {"python-3-0": ["bin/tool", "include/x.h"], "x-1-0": [*files][1:], "conda-1-0": ["bin/conda"]}
             files["bin/conda"] = b"unneeded"
             files.update({f"conda-meta/{n}.json": json.dumps({"files": f}).encode() for n, f in records.items()})
@@ -647,8 +648,8 @@ class TestCondaSet(unittest.TestCase):
             os.remove(root + "/lib/libx.so")
             os.symlink(root + "/lib/libx.so.1", root + "/lib/libx.so")
             with mock.patch.object(sys, "base_prefix", root), mock.patch.dict(os.environ, XDG_CACHE_HOME=folder):
-                self.addCleanup(interpreters._conda_records.cache_clear)
                 entries = filesets.decode(filesets.encode([interpreters.installation(True).read()]))
                 sent = {file.path: b"".join(content).decode() for file, content in entries}
             manifest = f"{root}\nlibx.so.1\nlib/libx.so\n"
+            self.assertEqual(sent.pop("include/python3.9/Python.h"), "header")
             self.assertEqual(sent, {"bin/tool": "tool", "lib/libx.so.1": "library", interpreters.MANIFEST: manifest})

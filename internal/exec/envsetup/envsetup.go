@@ -142,7 +142,7 @@ func (e *Environments) chooseInterpreter(ctx context.Context, v *envspec.Virtual
 
 	sent := v.Interpreter
 	fits := sent != nil && sent.OS == runtime.GOOS && sent.Arch == runtime.GOARCH
-	if fits && (sent.Preferred || own.Executable == "") {
+	if fits && own.Executable == "" {
 		dir, err := e.provide(ctx, envcache.InterpreterRecipe(sent.Tree))
 		if err != nil {
 			return own, err
@@ -152,7 +152,7 @@ func (e *Environments) chooseInterpreter(ctx context.Context, v *envspec.Virtual
 			e.Variables = append(e.Variables, envspec.InterpreterVar+"="+dir)
 			return answer, err
 		}
-		if answer.Executable != "" && own.Executable == "" {
+		if answer.Executable != "" {
 			own = answer // its problem says more
 		}
 	}

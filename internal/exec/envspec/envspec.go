@@ -60,7 +60,7 @@ type Virtual struct {
 	Probe Probe `json:"probe"`
 	// Candidates are the names and paths under which the node may have that interpreter.
 	Candidates []string `json:"candidates"`
-	// Interpreter, if set, is the submitter's.
+	// Interpreter, if set, is the submitter's, or a build of its version for the workers.
 	Interpreter *Interpreter `json:"interpreter,omitempty"`
 }
 
@@ -69,8 +69,6 @@ type Interpreter struct {
 	Tree
 	OS   string `json:"os"`
 	Arch string `json:"arch"`
-	// Preferred puts it before the node's own, because it has packages that the job needs.
-	Preferred bool `json:"preferred,omitempty"`
 }
 
 // Probe asks an interpreter whether it suits a job.

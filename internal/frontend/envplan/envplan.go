@@ -13,6 +13,7 @@ import (
 
 	"github.com/meshnode/meshnode/internal/frontend/parallel"
 	"github.com/meshnode/meshnode/internal/frontend/shelltext"
+	"github.com/meshnode/meshnode/protocol"
 )
 
 // Request describes a job.
@@ -29,6 +30,8 @@ type Request struct {
 	InImage   bool     // the job's image has its programs, so no environment is chosen for it
 	Dir       string   // the working directory
 	Environ   []string // the submitter's variables
+
+	Require protocol.Require // what the job needs of its workers
 }
 
 // Plan says what to send.
@@ -38,6 +41,8 @@ type Plan struct {
 	Project string   // the directory that --project sends
 	Shell   Shell
 	Paths   []string // the absolute paths of Source and Extra
+	// Require selects the workers for whose platform the environments must be built.
+	Require protocol.Require
 
 	Notes []string
 	// Problems describes what the script asks for and will not get, with the remedy.
@@ -88,6 +93,7 @@ func Make(ctx context.Context, r Request) Plan {
 	p := &planner{request: r, script: s, machine: machine{environ: r.Environ, condaRoots: s.condaRoots}}
 	p.Source, _ = p.find(r.Source, r.Dir) // sending it reports the error
 	p.Extra = slices.Clone(r.Extra)
+	p.Require = r.Require
 	if r.Project {
 		p.Project = r.Dir
 	}

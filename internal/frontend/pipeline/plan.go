@@ -95,7 +95,7 @@ func (p *Steps) planEnvironments(ctx context.Context, d *Description) (envplan.P
 	}
 	planned, err := PlanEnvironments(ctx, envplan.Request{
 		Source: d.options.PythonEnv, Extra: d.options.ExtraEnvs, Words: job.Words, IsCommand: job.IsCommand, Files: job.Files,
-		Project: job.Project, Slurm: job.Slurm, SamePaths: job.SamePaths(), InImage: job.InImage,
+		Project: job.Project, Slurm: job.Slurm, SamePaths: job.SamePaths(), InImage: job.InImage, Require: job.Spec.Require,
 	}, p.Notify)
 	if err != nil {
 		return envplan.Plan{}, err

@@ -47,14 +47,15 @@ if [ "$(uname -sm)" = {platform} ] && "$@" -c pass 2>/dev/null </dev/null; then
 fi"""
 
 
-def _bootstrap(archive: Archive | None, arguments: str) -> list[str]:
+def _bootstrap(python: Offer, archive: Archive | None, arguments: str) -> list[str]:
     """Returns commands that run the offered interpreter on a node that has none, if it can get that."""
     if archive is None or archive.plain:
         return []
     tree = {"kind": "python", "name": VERSION, "digest": archive.digest, "size": archive.size, "sets": [archive.cid]}
+    kernel = "Darwin" if python.system == "macOS" else "Linux"
     fields = {
         "description": shlex.quote(json.dumps({**tree, "variable": "MESHNODE_INTERPRETER"})),
-        "platform": shlex.quote(f"{os.uname().sysname} {os.uname().machine}"),
+        "platform": shlex.quote(f"{kernel} {python.arch}"),
     }
     return [_BOOTSTRAP.format(executable=interpreters.EXECUTABLE, arguments=arguments, **fields)]
 
@@ -80,7 +81,8 @@ def command(overrides: Mapping[str, str], python: Offer | None = None, alone: Ar
     pythons = f'"$own" python{VERSION} python3 python'
     arguments = shlex.join([*machine.interpreter_options(), "worker.pyz", VERSION])
     lines.append(f'for p in {pythons}; do command -v "$p" >/dev/null 2>&1 && exec "$p" {arguments}; done')
-    lines += _bootstrap(alone or next(iter(python.archives() if python else ()), None), arguments)
+    if python is not None:
+        lines += _bootstrap(python, alone or next(iter(python.archives()), None), arguments)
     lines.append('echo "no Python is installed on $MESHNODE_NODE" >&2; exit 69')
     return "\n".join(lines)
 

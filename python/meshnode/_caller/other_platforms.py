@@ -4,18 +4,20 @@ from __future__ import annotations
 
 import functools
 import sys
-from typing import Callable
+from collections.abc import Mapping
+from typing import Any, Callable
 
 from .._client import node
 from .._client.session import Session
 from .._files import transfer
 from .._files.contents import Archive, FileSet
-from .._packages import interpreters, package_source
+from .._packages import distributions, interpreters, package_source
 from .._packages.distributions import Distribution
 from .._packages.wheel_tags import Platform
 from .._system.output import report_once
 from .._wire.link import Link, in_thread
-from . import uv_builds
+from . import builds, uv_builds
+from .downloads import UnavailableError
 
 
 class Supplier:
@@ -46,23 +48,24 @@ class Supplier:
     def _package(self, link: Link, name: str, worker: Platform) -> list[Distribution] | str:
         if package_source.inherited is not None:
             return package_source.inherited[1].ask("package_build", name, worker)  # type: ignore[no-any-return]
-        if not uv_builds.available():
-            return "uv, which could download a build for it, is not installed next to the program"
         installed = self._packages.catalog().installed
         try:
-            found = uv_builds.package(installed[name], worker, installed)
-        except uv_builds.UnavailableError as e:
+            build = uv_builds.wheel(installed[name], worker)
+            found = [build, *uv_builds.dependencies(distributions.requirements(build.info), worker, installed).values()]
+        except UnavailableError as e:
             return str(e)
         self._packages.builds.update((distribution.info, distribution) for distribution in found)
         return found
 
     def _interpreter(self, link: Link, worker: Platform, own: bool) -> list[str] | str:
-        """Returns the digests of this program's interpreter if own is set, or else of one that uv downloads."""
+        """Returns the digests of this program's interpreter if own is set, or else of one that it downloads."""
         if package_source.inherited is not None:
             return package_source.inherited[1].ask("python_build", worker, own)  # type: ignore[no-any-return]
         try:
-            sets = self._own_interpreter if own else [interpreters.standalone(uv_builds.interpreter(worker)).read()]
-        except uv_builds.UnavailableError as e:
+            sets = (
+                self._own_interpreter if own else [interpreters.installation(False, builds.interpreter(worker)).read()]
+            )
+        except UnavailableError as e:
             return str(e)
         return [self._offer(files) for files in sets]
 
@@ -71,11 +74,17 @@ class Supplier:
         return interpreters.file_sets()
 
 
-def own_interpreter() -> tuple[interpreters.Offer | None, Archive | None]:
-    """Offers this program's interpreter if it can travel, and stores it for the nodes that have no Python."""
+def offer_interpreter(require: Mapping[str, Any], here: bool) -> tuple[interpreters.Offer | None, Archive | None]:
+    """Offers this program's interpreter or its build for the workers, and stores it for nodes without Python."""
     if package_source.inherited is not None:  # a worker passes on what its program has offered
         offer = interpreters.received()
         return offer and offer._replace(prefix=offer.prefix and sys.base_prefix), None
-    if (offer := interpreters.offer()) is None or not node.is_running():
+    if not node.is_running():
         return None, None  # a private node runs this very interpreter
-    return offer, transfer.keep(interpreters.alone())
+    offer = interpreters.offer()
+    needs = builds.Needs({}, offer)  # a worker asks for each package that it imports
+    build = builds.Build() if here else builds.for_mesh(needs, require)
+    build.warn()
+    if (built := build.offer()) and (archive := transfer.keep(build.installation().read())):
+        return built._replace(sets=[archive]), archive
+    return offer, transfer.keep(interpreters.alone()) if offer else None

@@ -33,7 +33,7 @@ from ..errors import MeshError
 from . import uv_builds
 from .groups import Grouper
 from .launch import GPU_VARIABLES, command, thread_limits
-from .other_platforms import Supplier, own_interpreter
+from .other_platforms import Supplier, offer_interpreter
 from .worker_file import worker_file
 
 # Receives whether the function returned, and its value or exception.
@@ -124,9 +124,10 @@ class Program:
         environment = dict(self._environment)
         if not settings.process and uv_builds.available():  # once a process has started, it cannot move
             environment["MESHNODE_UV"] = "1"
-        start = (
-            command(environment, *own_interpreter()) if settings.env == package_source.CALLER else command(environment)
-        )
+        if settings.env == package_source.CALLER:
+            start = command(environment, *offer_interpreter(settings.reserve, here))
+        else:
+            start = command(environment)
         options = Options(
             start, files, workers, settings.process, here, settings.reserve, settings.secrets, settings.name
         )

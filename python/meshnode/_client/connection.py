@@ -125,6 +125,26 @@ def answers(directory: str) -> bool:
         return False
 
 
+def ask(directory: str, path: str) -> Any:
+    """Returns the JSON answer to a GET that precedes a session, with that one's retries and timeouts.
+
+    It returns None if the node is absent or refuses.
+    """
+    try:
+        connection = Connection(directory)
+    except OSError:
+        return None
+    try:
+        head = connection.handshake(f"GET {path} HTTP/1.0\r\nHost: meshnode\r\n\r\n".encode())
+        connection.socket.settimeout(_LIMIT)
+        with connection.socket.makefile("rb") as body:
+            return json.load(body) if head.split(b" ", 2)[1] == b"200" else None
+    except (socket.timeout, ValueError) as e:
+        raise connection.lost() from e
+    finally:
+        connection.socket.close()
+
+
 def format_error(error: dict[str, Any]) -> str:
     """Formats an error from the node, including its hint."""
     text = str(error.get("error") or error.get("message") or error)

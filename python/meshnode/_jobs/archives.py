@@ -15,6 +15,7 @@ import threading
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Callable
 
+from .._caller.builds import Build
 from .._client import api
 from .._files import filesets, local_files, transfer
 from .._files.contents import Archive, FileSet, MismatchError
@@ -122,8 +123,10 @@ class Archiver:
                 self._progress.erase()
 
 
-def store_interpreter() -> interpreters.Offer | None:
-    """Stores this program's interpreter if it can travel, and describes it."""
+def store_interpreter(build: Build) -> interpreters.Offer | None:
+    """Stores the interpreter of a build, or else this program's if it can travel, and describes it."""
+    if built := build.offer():
+        return built._replace(sets=[Archiver().store(build.installation().read())])
     if (offer := interpreters.offer()) is None:
         return None
     return offer._replace(sets=[Archiver().store(files) for files in interpreters.file_sets()])

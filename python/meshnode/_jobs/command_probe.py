@@ -12,10 +12,10 @@ import types
 from typing import Any
 
 
-def main(wheel_tags_source: str, submitter: list[Any], oldest: list[int], compiled: list[Any]) -> None:
+def main(wheel_tags_source: str, submitter: list[Any], sent: list[Any], compiled: list[Any]) -> None:
     """Prints the answer.
 
-    submitter is the submitter's Platform, and oldest the oldest release of its system that can run its interpreter.
+    submitter is the submitter's Platform, and sent the oldest one that can run the job's interpreter.
     compiled has the name, version and tags of each distribution that needs a certain platform.
     """
     wheel_tags = sys.modules["wheel_tags"] = types.ModuleType("wheel_tags")
@@ -24,7 +24,9 @@ def main(wheel_tags_source: str, submitter: list[Any], oldest: list[int], compil
     foreign = (here.system, here.arch) != (there.system, there.arch)
 
     problems, omit = [], []
-    if sys.argv[1] == "sent" and (foreign or list(here.release) < oldest):
+    oldest = wheel_tags.Platform(*sent)
+    fits = (here.system, here.arch) == (oldest.system, oldest.arch) and here.release >= oldest.release
+    if sys.argv[1] == "sent" and not fits:
         problems.append(f"it runs {here}, for which the job's Python was not built")
     for name, version, tags in compiled:
         if wheel_tags.supports(here, there, tags):

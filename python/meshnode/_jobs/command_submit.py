@@ -1,67 +1,106 @@
 """Lists the environment of --python-env. The Go package internal/cli/jobs/pythonenv runs this module.
 
-It reads only metadata. That package then reads and sends the files, and each worker's node puts them together.
+It reads metadata, and downloads what workers of another platform need. That package then reads and sends the
+files, and each worker's node puts them together.
 """
 
 from __future__ import annotations
 
+import functools
 import json
 import os
 import sys
 from collections.abc import Container, Mapping
 from pathlib import Path
 
+from .._caller import builds, uv_builds
+from .._client import api
 from .._packages import distributions, environments, interpreters, modules, wheel_tags
 from .._packages.distributions import EDITABLE, WHEEL, Distribution
 from .._packages.interpreters import VERSION
+from .._packages.markers import Requirement
 from .._system.output import first_few, report
 from . import command_probe, command_tree, editables
+from .command_tree import Selection
 
 
 def main(directory: Path, argument: str) -> None:
     """Writes the files report, packages and interpreter into a directory. See request and report in the Go package."""
     request = json.loads(argument)
     source = request["requirements"]
-    sites = [_install(source, directory)] if source else modules.sites()
-    found = sorted(distributions.read_all(sites).values())
-    python = interpreters.offer()
-    in_conda = bool(python and python.prefix and not source)
+    if source:
+        target, listed = _install(source, directory)
+        sites = [target]
+    else:
+        sites, listed = modules.sites(), ""
+    installed = distributions.read_all(sites)
+    found = sorted(installed.values())
+    own = interpreters.offer()
+    if own and source:
+        own = own._replace(prefix="")
+    in_conda = bool(own and own.prefix)
+
+    declared = functools.partial(_declared, listed, request["lock"])
+    with api.at(request["node"]):
+        build = builds.for_mesh(builds.Needs(installed, own, declared), request["require"])
+    build.check()
+    python = build.offer() or own
+    if python and not python.fits(build.platform):
+        python = None
+
     if source:
         tree = command_tree.of_target(sites[0])
-    elif in_conda and request["whole"]:
+    elif in_conda:
         tree = command_tree.of_conda(found)
     else:
         tree = command_tree.of_virtual_environment(found)
-    if in_conda and not tree.conda:
-        report(f"warning: no worker can run all of {sys.prefix}, so they may get only the packages that pip installed")
     if not source:
         command_tree.warn_unsent(tree, sites, found)
+    if in_conda:
+        tree = _adapt_conda(tree, build, found, python is not None)
 
     in_project = {d.name: added for d in found if (added := editables.sites_in(request["project"], d))}
-    sent = _select([d for d in found if not tree.includes(d)], in_conda, in_project)
-    site = command_tree.BESIDE_CONDA if tree.conda else command_tree.SITE
-    packages = {f"{d.name}/{site}/{name}": path for d, files in sent for name, path in files.items()}
+    sent = _select([d for d in sorted(build.apply(installed).values()) if not tree.includes(d)], in_conda, in_project)
+    site = command_tree.BESIDE_CONDA if tree.conda and not build.conda else command_tree.SITE
+    packages, replaced = _arrange(sent, site, build)
     _write_list(directory / "packages", packages)
-    travels = python is not None and not tree.conda
-    _write_list(directory / "interpreter", interpreters.installation(in_conda).locations() if travels else {})
+    interpreter = interpreters.installation(False, build.interpreter) if python and not tree.conda else None
+    _write_list(directory / "interpreter", interpreter.locations() if interpreter else {})
 
     has_prefix = not source and (in_conda or sys.prefix != sys.base_prefix)
     fields = {
         "prefix": sys.prefix if has_prefix else "",
-        "sites": [site for own in in_project.values() for site in own],
+        "sites": [site for added in in_project.values() for site in added],
         "texts": _generated(sent, site),
         "probe": {"version": VERSION, "program": _probe([d for d, _ in sent], python)},
         "candidates": [f"python{VERSION}", "python3", "python", os.path.realpath(sys.executable)],
-        "prefers_interpreter": in_conda,
-        **tree._asdict(),
+        "platform": build.workers[0].labels if build.packages or build.offer() else [],
+        **tree._replace(covered=[*tree.covered, *replaced])._asdict(),
     }
     (directory / "report").write_text(json.dumps(fields))
 
 
-def _install(source: str, directory: Path) -> str:
+def _install(source: str, directory: Path) -> tuple[str, str]:
     from . import requirements  # imported late, since most environments exist already
 
     return requirements.install(source, str(directory))
+
+
+def _declared(listed: str, project: str) -> list[Requirement]:
+    """Returns the requirements in a file, or else in the lock of the project whose environment this is."""
+    if listed:
+        return distributions.read_requirements(listed)
+    return uv_builds.locked(project or os.path.dirname(sys.prefix))
+
+
+def _adapt_conda(own: Selection, build: builds.Build, found: list[Distribution], runs: bool) -> Selection:
+    """Selects what the workers get of this program's conda environment."""
+    if build.conda:
+        return command_tree.of_conda_build(build.conda, found)
+    if not runs:
+        report(f"warning: no worker can run all of {sys.prefix}, so they get only the packages that pip installed")
+        return Selection()
+    return command_tree.of_conda(found, {*build.packages, *build.dropped})
 
 
 # A distribution, and the local path of each of its files by the name that it has in site-packages.
@@ -100,6 +139,26 @@ def _files(distribution: Distribution, in_project: bool) -> Mapping[str, str]:
     return files
 
 
+def _arrange(sent: list[Sent], site: str, build: builds.Build) -> tuple[dict[str, str], list[str]]:
+    """Returns the list of the packages' files, and the other files of the environment that the workers cannot use."""
+    packages, replaced = {}, []
+    for d, files in sent:
+        if d.name == "meshnode" and not wheel_tags.supports(build.platform, wheel_tags.current(), d.tags):
+            replaced.append("bin/meshnode")  # the node has its own
+        for name, path in files.items():
+            if d.name not in build.packages or not command_tree.is_data(name):
+                packages[f"{d.name}/{site}/{name}"] = path
+            elif not _is_script(path):  # it names this machine's Python, and nodes adapt only the environment's copy
+                packages[f"{d.name}/{name}"] = path
+                replaced.append(name)
+    return packages, replaced
+
+
+def _is_script(path: str) -> bool:
+    with open(path, "rb") as file:
+        return file.read(2) == b"#!"
+
+
 def _generated(sent: list[Sent], site: str) -> dict[str, str]:
     """Returns the text of each file that an installer would have written."""
     texts = {f"_meshnode/{command_tree.SITES_FILE}": command_tree.SITES_HOOK}  # no distribution has that name
@@ -112,9 +171,10 @@ def _generated(sent: list[Sent], site: str) -> dict[str, str]:
 
 def _probe(sent: list[Distribution], python: interpreters.Offer | None) -> str:
     """Returns the program with which a node chooses an interpreter."""
-    compiled = [(d.name, d.version, d.tags) for d in sent if not wheel_tags.is_pure(d.tags)]
-    oldest = python.release if python else []
-    arguments = Path(wheel_tags.__file__).read_text(), list(wheel_tags.current()), oldest, compiled
+    compiled = [(d.name, d.version, d.tags) for d in sent if not builds.is_portable(d)]
+    here = wheel_tags.current()
+    oldest = here._replace(system=python.system, arch=python.arch, release=tuple(python.release)) if python else here
+    arguments = Path(wheel_tags.__file__).read_text(), list(here), list(oldest), compiled
     return Path(command_probe.__file__).read_text() + f"main{arguments!a}\n"
 
 

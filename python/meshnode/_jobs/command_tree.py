@@ -9,7 +9,7 @@ from __future__ import annotations
 import glob
 import os
 import sys
-from collections.abc import Iterable, Sequence
+from collections.abc import Container, Iterable, Sequence
 from typing import NamedTuple
 
 from .._packages import distributions, environments
@@ -51,10 +51,22 @@ class Selection(NamedTuple):
         return self.conda or distribution.kind != WHEEL
 
 
-def of_conda(found: list[Distribution]) -> Selection:
-    """Selects this program's conda environment."""
-    covered = _files_of(sys.prefix, (d for d in found if d.kind == EDITABLE))
+def of_conda(found: list[Distribution], without: Container[str] = ()) -> Selection:
+    """Selects this program's conda environment, without the named distributions."""
+    covered = _files_of(sys.prefix, (d for d in found if d.kind == EDITABLE or d.name in without))
     return Selection(sys.prefix, covered, True)
+
+
+def of_conda_build(root: str, found: list[Distribution]) -> Selection:
+    """Selects that environment's build for another platform, without the packages that pip has replaced here."""
+    built = distributions.read_all([os.path.join(root, SITE)])
+    replaced = (built[d.name] for d in found if d.kind in (WHEEL, EDITABLE) and d.name in built)
+    return Selection(root, _files_of(root, replaced), True)
+
+
+def is_data(name: str) -> bool:
+    """Reports whether a file of a download belongs beside site-packages."""
+    return name.partition("/")[0] in _DATA
 
 
 def of_virtual_environment(found: list[Distribution]) -> Selection:

@@ -1,6 +1,6 @@
 """A program's packages and files as content of the mesh, for tasks that outlive the program.
 
-The submitting program calls capture, names Environment.content and Environment.file_set in its job's
+The submitting program calls plan and capture, names Environment.content and Environment.file_set in its job's
 specification, and ships the Environment with the job. A task passes it to a Provider.
 """
 
@@ -14,11 +14,12 @@ from .._files import project_files
 from .._files.contents import Archive, FileSet, is_inside
 from .._files.lookups import ENVIRONMENT
 from .._files.package_cache import Cache, Label, explained
-from .._packages import distributions, package_choice, package_source
+from .._packages import distributions, interpreters, package_choice, package_source
 from .._packages.package_source import Catalog
 from .._worker import package_finder
 
 if TYPE_CHECKING:
+    from .._caller.builds import Build
     from .archives import Archiver
 
 # The directory of a task that has the files argument. A node saves what changes in it with a checkpoint.
@@ -50,27 +51,34 @@ class Environment(NamedTuple):
         return [archive.cid for archive in (*self.archives.values(), *self.files.archives.values())]
 
 
-def installed() -> Catalog:
-    """Returns all of this program's distributions."""
-    return package_source.Source().catalog()
+def plan(names: Iterable[str], packages: package_source.Source, require: Mapping[str, Any]) -> Build:
+    """Returns what the workers need in place of some distributions, their dependencies and this interpreter."""
+    from .._caller import builds
+
+    return builds.for_mesh(builds.Needs(_needed(names, packages.catalog()), interpreters.offer()), require)
+
+
+def _needed(names: Iterable[str], catalog: Catalog) -> dict[str, distributions.Distribution]:
+    return {name: catalog.installed[name] for name in package_choice.closure(names, catalog.installed)}
 
 
 def capture(
     names: Iterable[str],
+    packages: package_source.Source,
+    build: Build,
     source: project_files.Source | None = None,
     checkpoint: bool = False,
-    packages: package_source.Source | None = None,
 ) -> Environment:
     """Stores distributions with their dependencies, and the paths of a files argument, in the mesh."""
     from .archives import Archiver
 
-    packages, archiver = packages or package_source.Source(), Archiver()
+    archiver = Archiver()
     catalog = packages.catalog()
-    needed = {name: catalog.installed[name] for name in package_choice.closure(names, catalog.installed)}
+    needed = build.apply(_needed(names, catalog))
     sets, metadata = {}, {}
     for name, distribution in needed.items():
         if distribution.kind == distributions.WHEEL:
-            sets[name] = packages.read(name)
+            sets[name] = package_source.file_set(distribution)
         elif distribution.kind == distributions.EDITABLE:
             metadata.update({(name, file): distributions.read_text(distribution.info, file) for file in _METADATA})
     archives = archiver.store_all(sets)

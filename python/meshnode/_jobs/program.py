@@ -14,7 +14,7 @@ import os
 import pickle
 import sys
 from collections.abc import Iterable, Mapping
-from typing import Any, Callable, NamedTuple, NoReturn
+from typing import TYPE_CHECKING, Any, Callable, NamedTuple, NoReturn
 
 from .._files.lookups import Lookups
 from .._files.project_files import Source
@@ -27,6 +27,9 @@ from .._wire.frames import NUMBER
 from .._worker import importer
 from . import environment
 from .environment import Environment
+
+if TYPE_CHECKING:
+    from .._caller.builds import Build
 
 # The names in a task's directory that belong to the program.
 ANSWERS, MODULES = ".program", ".modules"
@@ -71,10 +74,12 @@ def ship(
     variables: Mapping[str, str] = {},
     checkpoint: bool = False,
     secrets: tuple[str, ...] = (),
+    require: Mapping[str, Any] = {},
 ) -> Shipped:
     """Prepares a program whose tasks call work() in the module entry.
 
     directory must exist until the job is submitted. packages and optional are passed to imports.select.
+    require is the job's, and selects the workers whose platform counts.
     """
     from .._pickling import imported, origins, values, versions
     from .._pickling.definitions import Definitions
@@ -90,7 +95,8 @@ def ship(
         if imported.is_generator(found) and not imported.singletons(type(found)).get(id(found)):
             text = f"warning: every task gets a copy of the random generator {name}, and so draws the same numbers"
             report(f"{text}: create a generator in the function, with a seed that depends on the item")
-    selection = imports.select(environment.installed().installed, packages, optional)
+    source = package_source.Source()
+    selection = imports.select(source.catalog().installed, packages, optional)
     names = selection.distributions if env == package_source.CALLER else []
     left_out = {m: name for m, name in selection.left_out.items() if env == package_source.CALLER or m == name}
 
@@ -107,14 +113,23 @@ def ship(
     for origin in list(origins.known.values()):
         if (edited := origins.sources[origin.digest]) not in shipped:  # its file has been edited
             answers["module_source", origin.digest] = edited
-    captured = environment.capture(names, files, checkpoint)
+    build = _plan(env, names, source, require)
+    build.warn()  # the tasks may not import all that this program has
+    captured = environment.capture(names, source, build, files, checkpoint)
     own = list(selection.modules)
     setup = _Setup(packed.data, captured, own, left_out, modules.describe_main(), sys.argv)
-    return _assemble(setup, answers, entry, directory, env, variables, [*names, *own])
+    return _assemble(setup, build, answers, entry, directory, env, variables, [*names, *own])
 
 
 def ship_plain(
-    value: Any, entry: str, directory: str, *, env: str, packages: list[str], variables: Mapping[str, str]
+    value: Any,
+    entry: str,
+    directory: str,
+    *,
+    env: str,
+    packages: list[str],
+    variables: Mapping[str, str],
+    require: Mapping[str, Any],
 ) -> Shipped | None:
     """Is like ship for plain data, and for tasks that need only some distributions without dependencies.
 
@@ -126,13 +141,22 @@ def ship_plain(
     if any(name not in installed or installed[name].kind != distributions.WHEEL for name in packages):
         return None
     names = packages if env == package_source.CALLER else []
+    build = _plan(env, names, source, require)
+    build.check()
     data = unpickling.BUNDLE.pack(0) + pickle.dumps(value)
-    setup = _Setup(data, environment.capture(names, packages=source), [], {}, {}, [entry])
-    return _assemble(setup, {}, entry, directory, env, variables, names)
+    setup = _Setup(data, environment.capture(names, source, build), [], {}, {}, [entry])
+    return _assemble(setup, build, {}, entry, directory, env, variables, names)
+
+
+def _plan(env: str, names: list[str], source: package_source.Source, require: Mapping[str, Any]) -> Build:
+    from .._caller.builds import Build
+
+    return environment.plan(names, source, require) if env == package_source.CALLER else Build()
 
 
 def _assemble(
     setup: _Setup,
+    build: Build,
     answers: dict[tuple[str, Any], Any],
     entry: str,
     directory: str,
@@ -149,7 +173,7 @@ def _assemble(
     _write(paths[0], {**answers, ("setup", None): setup})
     with open(worker_file(), "rb") as source, open(paths[1], "wb") as target:
         target.write(source.read())
-    python = archives.store_interpreter() if env == package_source.CALLER else None
+    python = archives.store_interpreter(build) if env == package_source.CALLER else None
     start = launch.command({**variables, "MESHNODE_ENTRY": entry}, python)
     # The answers are listed as content too, because only a job with content can reach its nodes.
     content = [paths[0], *captured.content, *(archive.cid for archive in (python.archives() if python else ()))]

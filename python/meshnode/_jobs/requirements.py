@@ -8,7 +8,6 @@ import importlib.util
 import operator
 import os
 import re
-import shutil
 import subprocess
 import sys
 from typing import Any
@@ -28,18 +27,18 @@ _COMPARISONS = {
 }
 
 
-def install(source: str, scratch: str) -> str:
-    """Returns a new directory under scratch with the packages that a file asks for."""
+def install(source: str, scratch: str) -> tuple[str, str]:
+    """Returns a new directory under scratch with the packages that a file asks for, and their requirements file."""
     with open(source, encoding="utf-8-sig", errors="replace") as file:
         text = file.read()
     target = os.path.join(scratch, "site-packages")
     if source.endswith(".py") or text.startswith("#!") or _BLOCK.search(text):
         if not (needed := dependencies(text)):
-            return target
+            return target, os.devnull
         source = os.path.join(scratch, "requirements.txt")
         with open(source, "w", encoding="utf-8") as file:
             file.write("\n".join(needed))
-    if uv := importlib.import_module("uv").find_uv_bin() if uv_builds.available() else shutil.which("uv"):
+    if uv := uv_builds.program():
         name, command = "uv", [uv, "pip", "install", "--python", sys.executable]
     elif importlib.util.find_spec("pip") is not None:
         options = ["--no-compile", "--disable-pip-version-check", "--no-input", "--no-warn-conflicts"]
@@ -49,7 +48,7 @@ def install(source: str, scratch: str) -> str:
     command += ["--quiet", "--target", target, "--requirement", os.path.abspath(source)]
     if subprocess.run(command, stdin=subprocess.DEVNULL).returncode != 0:
         raise MeshError(f"{name} could not install it, for the reason above")
-    return target
+    return target, source
 
 
 def dependencies(script: str) -> list[str]:

@@ -176,6 +176,7 @@ def submit(
             variables=variables,
             checkpoint=options.checkpoint,
             secrets=tuple(options.secrets),
+            require=options.require,
         )
         lacking = sorted(set(header.get("sent", ())).difference(shipped.names, modules.BUNDLED))
         if lacking and options.env == package_source.CALLER:  # the mesh keeps them only while a job needs them

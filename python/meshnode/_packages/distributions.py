@@ -104,6 +104,14 @@ def requirements(info: str) -> list[tuple[str, str]]:
     return [(normalize(match[1]), match[0]) for match in _required(_metadata(info))]
 
 
+def read_requirements(path: str) -> list[tuple[str, str]]:
+    """Is like requirements for those lines of a requirements file that name a package of an index."""
+    lines = (read_text(*os.path.split(path)) or "").splitlines()
+    bare = (re.sub(r"\s(#|--|\\).*", "", line).strip() for line in lines)  # without comments and hashes
+    matches = (_REQUIREMENT.match(line) for line in bare if line[:1].isalnum() and "/" not in line)
+    return [(normalize(match[1]), match[0]) for match in matches if match]
+
+
 def _metadata(info: str) -> str:
     return read_text(info, "METADATA") or read_text(info, "PKG-INFO") or read_text(*os.path.split(info)) or ""
 

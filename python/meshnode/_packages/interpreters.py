@@ -31,8 +31,8 @@ VARIABLE = "MESHNODE_PYTHON"
 # No program needs these files, nor those of the conda packages that manage environments or serve notebooks.
 _UNNEEDED = re.compile(r"share/(man|doc|info|gtk-doc|jupyter)/|(.*/)?__pycache__/|lib/python[\d.]+/(test|idlelib)/")
 _TOOLS = re.compile(r"(conda|mamba|libmamba|anaconda|jupyterlab|notebook|spyder).*")
-# Only a compiler needs these.
-_FOR_COMPILERS = re.compile(r"include/|.*\.a$")
+# Only a compiler needs these. Python's own headers always travel, because Triton compiles against them at run time.
+_FOR_COMPILERS = re.compile(r"include/(?!python\d)|.*\.a$")
 _COMPILERS = re.compile(r"(gcc|gxx|gfortran|clang|cuda-nvcc|cython|triton).*")
 
 # What uv's builds need of glibc, and conda's at least.
@@ -51,10 +51,10 @@ class Offer(NamedTuple):
     def encode(self) -> str:
         return json.dumps(self)
 
-    def fits(self) -> bool:
-        """Reports whether this machine can run the interpreter."""
-        here = wheel_tags.current()
-        return (here.system, here.arch) == (self.system, self.arch) and list(here.release) >= self.release
+    def fits(self, platform: wheel_tags.Platform | None = None) -> bool:
+        """Reports whether a platform, by default this machine's, can run the interpreter."""
+        there = platform or wheel_tags.current()
+        return (there.system, there.arch) == (self.system, self.arch) and list(there.release) >= self.release
 
     def archives(self) -> list[Archive]:
         return [Archive(*fields) for fields in self.sets]
@@ -89,10 +89,11 @@ def offer() -> Offer | None:
     root, here = sys.base_prefix, wheel_tags.current()
     movable = sysconfig.get_config_var("PYTHON_BUILD_STANDALONE") or os.path.isfile(f"{root}/BUILD")
     movable = movable or re.search(rf"/uv/python/cpython-{VERSION}[^/]*$", os.path.realpath(root))
-    if not (movable or "python" in _conda_records()) or not os.path.exists(os.path.join(root, EXECUTABLE)):
+    records = conda_records(root)
+    if not (movable or "python" in records) or not os.path.exists(os.path.join(root, EXECUTABLE)):
         return None
-    whole = bool(_conda_records()) and sys.prefix == root
-    needs = [line for name in _packages(whole) for line in _record(name)["depends"]]
+    whole = bool(records) and sys.prefix == root
+    needs = [line for record in _packages(records, whole).values() for line in record["depends"]]
     oldest = [tuple(map(int, m.groups())) for line in needs if (m := re.match(r"__glibc >=(\d+)\.(\d+)", line))]
     release = max([_GLIBC, *oldest]) if here.system == "glibc" else here.release[:1]
     return Offer(root * whole, here.system, here.arch, list(release))
@@ -110,14 +111,15 @@ def alone() -> FileSet:
     return installation(False).read()
 
 
-def installation(whole: bool) -> Installation:
-    """Lists the interpreter without packages, or its whole conda environment."""
-    return _conda(whole) if whole or _conda_records() else standalone(sys.base_prefix)
+def installation(whole: bool, root: str = "") -> Installation:
+    """Lists an interpreter without packages, or its whole conda environment. The default is this program's."""
+    root = root or sys.base_prefix
+    return _conda(root, whole) if whole or conda_records(root) else _standalone(root)
 
 
-def standalone(root: str) -> Installation:
+def _standalone(root: str) -> Installation:
     """Returns the files of one of uv's interpreters."""
-    walk = os.walk(os.path.join(root, "lib"))
+    walk = [*os.walk(os.path.join(root, "lib")), *os.walk(os.path.join(root, "include"))]
     paths = [
         os.path.relpath(f"{parent}/{name}", root) for parent, directories, files in walk for name in directories + files
     ]
@@ -125,39 +127,37 @@ def standalone(root: str) -> Installation:
     return _list(f"Python {VERSION}", root, needed, "")
 
 
-@functools.cache
-def _conda_records() -> dict[str, str]:
+def conda_records(root: str) -> dict[str, str]:
     """Returns the path of each conda package's record, by name."""
-    paths = glob.glob(os.path.join(glob.escape(sys.base_prefix), "conda-meta", "*-*-*.json"))
-    return {os.path.basename(path).rsplit("-", 2)[0]: path for path in paths}
+    paths = glob.glob(os.path.join(glob.escape(root), "conda-meta", "*-*-*.json"))
+    return {os.path.basename(path).rsplit("-", 2)[0]: path for path in sorted(paths)}
 
 
 @functools.cache
-def _record(name: str) -> dict[str, list[str]]:
-    with open(_conda_records()[name], "rb") as file:
+def conda_record(path: str) -> dict[str, Any]:
+    """Reads a record. Its path has the package's version and build, so it does not change."""
+    with open(path, "rb") as file:
         record = json.load(file)
-    return {field: record.get(field) or [] for field in ("depends", "files")}
+    defaults = {"depends": [], "files": [], "version": "", "url": ""}
+    return {field: record.get(field) or default for field, default in defaults.items()}
 
 
-def _packages(whole: bool) -> list[str]:
-    """Returns the conda packages that the program may need, or those that the interpreter does."""
-    installed = _conda_records()
+def _packages(installed: dict[str, str], whole: bool) -> dict[str, dict[str, Any]]:
+    """Returns the records of the conda packages that the program may need, or of those that the interpreter does."""
     found = [name for name in installed if (not _TOOLS.fullmatch(name) if whole else name == "python")]
     for name in () if whole else found:
-        needed = (line.split()[0] for line in _record(name)["depends"])
+        needed = (line.split()[0] for line in conda_record(installed[name])["depends"])
         found += [other for other in needed if other in installed and other not in (*found, "pip")]
-    return found
+    return {name: conda_record(installed[name]) for name in found}
 
 
-def _conda(whole: bool) -> Installation:
-    if whole:  # a notebook may have installed packages since the last pool
-        _conda_records.cache_clear()
-        _record.cache_clear()
-    names = _packages(whole)
-    compiles = whole and any(map(_COMPILERS.fullmatch, names))
-    paths = (path for name in names for path in _record(name)["files"] if compiles or not _FOR_COMPILERS.match(path))
+def _conda(root: str, whole: bool) -> Installation:
+    records = _packages(conda_records(root), whole)
+    compiles = whole and any(map(_COMPILERS.fullmatch, records))
+    paths = (path for record in records.values() for path in record["files"])
+    needed = (path for path in paths if compiles or not _FOR_COMPILERS.match(path))
     title = f"the conda environment {os.path.basename(sys.base_prefix)}" if whole else f"Python {VERSION}"
-    return _list(title, sys.base_prefix, paths, sys.base_prefix)
+    return _list(title, root, needed, root)
 
 
 def _list(title: str, root: str, paths: Iterable[str], replaced: str) -> Installation:

@@ -61,7 +61,8 @@ class Runner:
         self.directory = tempfile.mkdtemp(prefix="meshnode-spark-")
         self._remove = remove_with(self, self.directory)
         packages = conf.names("spark.meshnode.packages")
-        self.shipment = Shipment(self.directory, self.node_directory is not None, packages, conf.environment(), only)
+        private = self.node_directory is not None
+        self.shipment = Shipment(self.directory, private, packages, conf.environment(), only, self.require)
         self.files: dict[str, str] = {}  # the paths of added files, by name
         self._numbers = itertools.count()
         self._running: set[Job] = set()

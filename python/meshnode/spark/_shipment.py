@@ -37,7 +37,9 @@ class Shipment:
         packages: list[str],
         environment: Mapping[str, str],
         only: Sequence[str] = (),
+        require: Mapping[str, object] = {},
     ) -> None:
+        self._require = require
         self._directory = directory
         self._env = package_source.NODE if private else package_source.CALLER  # a private node has our packages
         self._packages, self._only = packages, list(only)
@@ -72,6 +74,7 @@ class Shipment:
                     packages=self._packages,
                     optional=sorted(self._modules),
                     variables=_VARIABLES,
+                    require=self._require,
                 )
                 self._covered, self._changes, self._since = self._wanted(), changes, time.time()
             return self._shipped
@@ -82,7 +85,13 @@ class Shipment:
             if self.is_plain and (self._shipped is None or not _is_fresh(self._since)):
                 value, directory = {**self._value, "context": ""}, tempfile.mkdtemp(dir=self._directory)
                 self._shipped = shipping.ship_plain(
-                    value, _ENTRY, directory, env=self._env, packages=self._only, variables=_VARIABLES
+                    value,
+                    _ENTRY,
+                    directory,
+                    env=self._env,
+                    packages=self._only,
+                    variables=_VARIABLES,
+                    require=self._require,
                 )
                 self._since, self.is_plain = time.time(), self._shipped is not None
             return self._shipped if self.is_plain else None

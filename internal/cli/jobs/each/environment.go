@@ -23,7 +23,7 @@ func prepareEnvironment(ctx context.Context, home config.Home, p *plan.Plan, std
 	}
 	planned, err := pipeline.PlanEnvironments(ctx, envplan.Request{
 		Source: o.PythonEnv, Extra: o.ExtraEnvs, Words: []string{strings.Join(p.Words, " ")}, IsCommand: true, Files: o.BaseFiles,
-		Project: o.Project, SamePaths: o.Project, InImage: o.Image != nil,
+		Project: o.Project, SamePaths: o.Project, InImage: o.Image != nil, Require: o.Require,
 	}, notice.Printer(stderr))
 	if err != nil {
 		return nil, planned, err

@@ -9,29 +9,57 @@ import (
 	"path/filepath"
 	"slices"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/cli/jobs/launcher"
+	"github.com/meshnode/meshnode/internal/cli/jobs/pyrun"
 	"github.com/meshnode/meshnode/internal/cli/node/envtree"
 	"github.com/meshnode/meshnode/internal/exec/envspec"
 	"github.com/meshnode/meshnode/internal/frontend/envplan"
+	"github.com/meshnode/meshnode/protocol"
 )
 
 // besideBase lists what conda keeps in the directory of its base environment without being part of that.
 var besideBase = []string{"pkgs", "envs", "conda-bld"}
 
-// sendWhole sends a conda environment as it is, so that neither side needs Python.
+// sendWhole sends a conda environment as one tree, so that workers need no Python.
 func (s *sender) sendWhole(ctx context.Context, prefix, variable string) error {
 	prefix, err := filepath.Abs(prefix)
 	if err != nil {
 		return err
 	}
-	sets, err := s.storeTree(ctx, envtree.Selection{Root: prefix, Skip: oneOf(besideBase)})
+	root, err := s.buildForWorkers(ctx, prefix)
+	if err != nil {
+		return err
+	}
+	sets, err := s.storeTree(ctx, envtree.Selection{Root: root, Skip: oneOf(besideBase)})
 	if err != nil {
 		return err
 	}
 	return s.addConda(prefix, envspec.Conda{Variable: variable, Tree: envspec.Tree{Installation: sets}})
 }
 
+// buildForWorkers returns the directory to send for a conda environment. Only a mesh with workers of other
+// platforms needs a Python on this machine for that.
+func (s *sender) buildForWorkers(ctx context.Context, prefix string) (string, error) {
+	peers, _, err := s.node.AllPeers(ctx)
+	if err != nil || !slices.ContainsFunc(peers, isForeignWorker) {
+		return prefix, err
+	}
+	python, err := pyrun.Interpreter("")
+	if err != nil {
+		s.warnf("%s runs only on workers of this platform, because building it for others needs python3 in PATH", prefix)
+		return prefix, nil
+	}
+	r, err := s.survey(ctx, python, "meshnode._jobs.command_conda", request{Conda: prefix})
+	return r.Root, err
+}
+
+func isForeignWorker(p api.Peer) bool {
+	return slices.Contains(p.Kinds, protocol.Exec) && !slices.Equal(p.Platform, ownPlatform)
+}
+
 func (s *sender) addConda(prefix string, conda envspec.Conda) (err error) {
+	s.platform = s.platformOrOwn()
 	conda.Name = filepath.Base(prefix)
 	s.spec.Conda = append(s.spec.Conda, conda)
 

@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"os"
 	"path/filepath"
-	"runtime"
 	"slices"
 	"strings"
 
@@ -18,12 +17,15 @@ import (
 	"github.com/meshnode/meshnode/protocol"
 )
 
-// request is the argument of the module command_submit.
+// request is the argument of the modules command_submit and command_conda.
 type request struct {
+	Node    string           `json:"node"`    // its directory
+	Require protocol.Require `json:"require"` // selects the workers whose platform counts
+
 	Requirements string `json:"requirements"`
 	Project      string `json:"project"` // see envplan.Plan
-	// Whole permits sending a conda environment as one tree, which only nodes of this platform can run.
-	Whole bool `json:"whole"`
+	Lock         string `json:"lock"`    // the directory of uv.lock, unless it is beside the environment
+	Conda        string `json:"conda"`   // the environment that command_conda is asked about
 }
 
 // report is what command_submit has found. Two lists of files come with it: packages and interpreter.
@@ -34,17 +36,20 @@ type report struct {
 	Conda   bool     `json:"conda"`
 	Covered []string `json:"covered"` // the names below Root that are not among those
 
+	// Platform has the labels os and arch of the workers for which parts were built, if any were.
+	Platform []string `json:"platform"`
+
 	Texts map[string]string `json:"texts"` // further files of the packages
 
 	// See envspec.Virtual.
-	Probe              envspec.Probe `json:"probe"`
-	Candidates         []string      `json:"candidates"`
-	PrefersInterpreter bool          `json:"prefers_interpreter"`
+	Probe      envspec.Probe `json:"probe"`
+	Candidates []string      `json:"candidates"`
 }
 
 // sendPython sends the environment of an interpreter.
 func (s *sender) sendPython(ctx context.Context, parts parts) error {
-	r, err := s.survey(ctx, parts)
+	q := request{Requirements: parts.requirements, Project: s.project, Lock: parts.project}
+	r, err := s.survey(ctx, parts.interpreter, "meshnode._jobs.command_submit", q)
 	if err != nil {
 		return err
 	}
@@ -66,7 +71,7 @@ func (s *sender) sendPython(ctx context.Context, parts parts) error {
 	}
 
 	if r.Conda {
-		return s.addConda(r.Root, envspec.Conda{Tree: tree, Variable: envspec.CondaVar, Python: &r.Probe})
+		return s.addConda(r.Prefix, envspec.Conda{Tree: tree, Variable: envspec.CondaVar, Python: &r.Probe})
 	}
 	return s.addVirtual(ctx, parts, r, tree)
 }
@@ -83,9 +88,10 @@ func (s *sender) addVirtual(ctx context.Context, parts parts, r report, tree env
 
 	sets, err := s.storeList(ctx, "interpreter", nil, "Python "+r.Probe.Version, false)
 	if len(sets) > 0 {
+		platform := s.platformOrOwn()
 		s.spec.Virtual.Interpreter = &envspec.Interpreter{
 			Tree: envspec.Tree{Name: "Python " + r.Probe.Version, Installation: sets},
-			OS:   runtime.GOOS, Arch: runtime.GOARCH, Preferred: r.PrefersInterpreter,
+			OS:   strings.TrimPrefix(platform[0], "os="), Arch: strings.TrimPrefix(platform[1], "arch="),
 		}
 	}
 	return err
@@ -108,37 +114,29 @@ func (s *sender) storeList(ctx context.Context, list string, texts map[string]st
 	return s.store(ctx, listing, "the "+list+" of "+origin, temporary)
 }
 
-// survey has an interpreter list its environment.
-func (s *sender) survey(ctx context.Context, parts parts) (r report, err error) {
-	q := request{Requirements: parts.requirements, Project: s.project}
-	if q.Whole, err = s.canSendWhole(ctx); err != nil {
-		return r, err
-	}
-	argument, _ := json.Marshal(q) // it has only strings
+// survey has a module list an environment. The first one that needs a platform decides that of the later ones.
+func (s *sender) survey(ctx context.Context, interpreter, module string, q request) (r report, err error) {
+	q.Node = s.nodeDir
+	q.Require = s.require
+	q.Require.Labels = slices.Concat(s.require.Labels, s.platform, []string{protocol.LabelEnvironments})
+	argument, _ := json.Marshal(q) // it has only strings and numbers
 	call := pyrun.Call{
-		Interpreter: parts.interpreter, Module: "meshnode._jobs.command_submit", Dir: s.dir, Argument: string(argument),
+		Interpreter: interpreter, Module: module, Dir: s.dir, Argument: string(argument),
 		Stdout: s.stderr, Stderr: s.stderr,
 	}
 	if err := call.Run(ctx); err != nil {
 		return r, err
 	}
 	err = readJSON(filepath.Join(s.dir, "report"), &r)
+	if len(r.Platform) == len(ownPlatform) {
+		s.platform = r.Platform
+	}
 	return r, err
 }
 
-// canSendWhole reports false if the mesh has workers, and none of this platform. They can still use the
-// pure Python packages of a conda environment.
-func (s *sender) canSendWhole(ctx context.Context) (bool, error) {
-	peers, _, err := s.node.AllPeers(ctx)
-	hasWorkers := false
-	for _, p := range peers {
-		if !slices.Contains(p.Kinds, protocol.Exec) {
-			continue
-		}
-		if slices.Equal(p.Platform, platform) {
-			return true, err
-		}
-		hasWorkers = true
+func (s *sender) platformOrOwn() []string {
+	if s.platform == nil {
+		return ownPlatform
 	}
-	return !hasWorkers, err
+	return s.platform
 }

@@ -37,8 +37,8 @@ const (
 	usage = "send the environment `ENV`: " + sources
 )
 
-// platform has the labels of the nodes that can run this machine's programs.
-var platform = []string{"os=" + runtime.GOOS, "arch=" + runtime.GOARCH}
+// ownPlatform has the labels of the nodes that can run this machine's programs.
+var ownPlatform = []string{"os=" + runtime.GOOS, "arch=" + runtime.GOARCH}
 
 // Flag registers --python-env, whose value is envplan.Plan.Source.
 func Flag(f *pflag.FlagSet, source *string) { f.StringVar(source, "python-env", "", usage) }
@@ -49,6 +49,7 @@ type Env struct {
 	launcher launcher.Launcher
 	content  []string
 	spec     envspec.Job
+	platform []string // like ownPlatform for the nodes that can run it; nil if each node decides
 	release  func()
 }
 
@@ -56,7 +57,9 @@ type Env struct {
 type sender struct {
 	*Env
 	node    *localapi.Client
-	project string // see envplan.Plan
+	nodeDir string
+	require protocol.Require // see envplan.Plan
+	project string           // see envplan.Plan
 	stderr  io.Writer
 }
 
@@ -67,8 +70,11 @@ func Prepare(ctx context.Context, home config.Home, plan envplan.Plan, stderr io
 	if !launcher.IsNeeded(plan) {
 		return nil, nil
 	}
-	s := &sender{Env: &Env{}, project: plan.Project, stderr: stderr}
+	s := &sender{Env: &Env{}, require: plan.Require, project: plan.Project, stderr: stderr}
 	if s.launcher, err = launcher.New(plan.Shell); err != nil {
+		return nil, err
+	}
+	if s.nodeDir, err = home.Path(); err != nil {
 		return nil, err
 	}
 	if s.node, err = home.Dial(); err != nil {
@@ -167,11 +173,7 @@ func (e *Env) Apply(spec *api.JobSpec) error {
 		return nil
 	}
 
-	labels := []string{protocol.LabelEnvironments}
-	if len(e.spec.Conda) > 0 {
-		labels = append(labels, platform...)
-	}
-	for _, label := range labels {
+	for _, label := range append([]string{protocol.LabelEnvironments}, e.platform...) {
 		if !slices.Contains(spec.Require.Labels, label) {
 			spec.Require.Labels = append(slices.Clip(spec.Require.Labels), label)
 		}

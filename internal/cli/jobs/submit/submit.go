@@ -76,7 +76,7 @@ func (o *Request) Run(ctx context.Context, home config.Home, c *localapi.Client,
 		return err
 	}
 	warnParquet(&o.Spec, o.Out.Path, stderr)
-	python, err := pythonenv.Prepare(ctx, home, envplan.Plan{Source: o.PythonEnv}, stderr)
+	python, err := pythonenv.Prepare(ctx, home, envplan.Plan{Source: o.PythonEnv, Require: o.Spec.Require}, stderr)
 	if err != nil {
 		return err
 	}

@@ -1,0 +1,214 @@
+"""Plans the environment of a pool or a job for its workers' platform, before anything is uploaded.
+
+The program's own environment is sent if a worker of its platform can run it. Otherwise the parts that cannot run
+are replaced by builds of the same versions for one platform. Workers still check what they get, so labels that
+are outdated can cost a download, but never make a task run on the wrong files.
+"""
+
+from __future__ import annotations
+
+import os
+import sys
+from collections.abc import Mapping, Sequence
+from typing import Any, Callable, NamedTuple
+
+from .._packages import distributions, interpreters, markers, wheel_tags
+from .._packages.distributions import EDITABLE, WHEEL, Distribution
+from .._packages.interpreters import VERSION, Installation, Offer
+from .._packages.markers import Requirement
+from .._packages.wheel_tags import Platform
+from .._system.output import first_few, report_once
+from ..errors import MeshError
+from . import conda_builds, downloads, uv_builds, worker_platforms
+from .downloads import UnavailableError
+from .worker_platforms import Worker
+
+
+class Needs(NamedTuple):
+    """The environment that workers should have."""
+
+    installed: Mapping[str, Distribution]
+    python: Offer | None  # this program's interpreter, if it can travel; see Offer.prefix
+    declared: Callable[[], Sequence[Requirement]] = list  # returns the project's requirements on all platforms
+
+
+class Build:
+    """What replaces parts of the program's environment for some workers of one platform. Build() replaces nothing."""
+
+    def __init__(self, workers: Sequence[Worker] = ()) -> None:
+        self.workers = workers
+        self.platform = min((worker.platform for worker in workers), default=wheel_tags.current())  # the oldest
+        self.packages: dict[str, Distribution] = {}
+        self.dropped: set[str] = set()  # the distributions that only other platforms need
+        self.interpreter = ""  # the directory of a Python
+        self.conda = ""  # or of a whole conda environment
+        self.problems: list[str] = []  # what the workers cannot get, with the ways out
+
+    def apply(self, installed: Mapping[str, Distribution]) -> dict[str, Distribution]:
+        """Returns the distributions to send."""
+        return {**{name: d for name, d in installed.items() if name not in self.dropped}, **self.packages}
+
+    def offer(self) -> Offer | None:
+        """Describes the interpreter that replaces the program's, if there is one."""
+        if not self.conda and not self.interpreter:
+            return None
+        return Offer(self.conda, self.platform.system, self.platform.arch, list(self.platform.release))
+
+    def installation(self) -> Installation:
+        """Lists that interpreter."""
+        return interpreters.installation(bool(self.conda), self.conda or self.interpreter)
+
+    def check(self) -> None:
+        """Is like warn, but raises MeshError unless a worker may have a Python with its own copy of what is missing."""
+        # A machine like this one may have this very Python, outside its PATH.
+        if self.problems and all(w.lacks_python and not w.is_like_this_machine() for w in self.workers):
+            raise MeshError(self.explain())
+        self.warn()
+
+    def warn(self) -> None:
+        """Names what the workers cannot get."""
+        if self.problems:
+            report_once(self.explain(), f"warning: {self.explain()}")
+
+    def explain(self) -> str:
+        names = first_few([worker.name for worker in self.workers])
+        lines = [f"the environment is incomplete for {names} ({self.platform}):", *self.problems]
+        return "\n  ".join([*lines, f"Or add a worker like this machine ({wheel_tags.current()}), or use an image."])
+
+
+def for_mesh(needs: Needs, require: Mapping[str, Any]) -> Build:
+    """Is like plan for the workers that meet a requirement."""
+    if "MESHNODE_INSIDE" in os.environ:  # a worker passes on what it has, and downloads nothing
+        return Build()
+    return plan(needs, worker_platforms.capable(require))
+
+
+def plan(needs: Needs, workers: Sequence[Worker]) -> Build:
+    """Returns what the workers need in place of this program's files."""
+
+    def runs_own(worker: Worker) -> bool:
+        if not worker.is_like_this_machine() or _unusable(needs, worker.platform):
+            return False
+        if needs.python and needs.python.fits(worker.platform):
+            return True
+        return not worker.lacks_python and not (needs.python and needs.python.prefix)
+
+    def fill(build: Build) -> None:
+        _add_packages(build, needs)
+        _add_python(build, needs.python)
+
+    return _choose(workers, runs_own, fill)
+
+
+def plan_conda(prefix: str, workers: Sequence[Worker]) -> Build:
+    """Is like plan for a conda environment in which this program does not run."""
+    return _choose(workers, Worker.is_like_this_machine, lambda build: _add_conda(build, prefix))
+
+
+def is_portable(distribution: Distribution) -> bool:
+    """Reports whether a distribution's modules run everywhere. The tag of meshnode's wheel is only for its binary."""
+    return distribution.name == "meshnode" or wheel_tags.is_pure(distribution.tags)
+
+
+def _choose(workers: Sequence[Worker], runs_own: Callable[[Worker], bool], fill: Callable[[Build], None]) -> Build:
+    """Returns the first build that is complete, or else the one with the fewest problems."""
+    incomplete = []
+    for ready in (True, False):
+        considered = [worker for worker in workers if worker.ready == ready]
+        if any(map(runs_own, considered)):
+            return Build()
+        for group in _groups(considered):
+            build = Build(group)
+            fill(build)
+            if not build.problems:
+                return build
+            incomplete.append(build)
+    return min(incomplete, key=lambda build: len(build.problems), default=Build())
+
+
+def _groups(workers: Sequence[Worker]) -> list[list[Worker]]:
+    """Returns, for each platform, the workers that can run a build for it. Those with the most slots come first."""
+    groups = []
+    for oldest in sorted({worker.platform for worker in workers}):
+        alike = (w for w in workers if (w.platform.system, w.platform.arch) == (oldest.system, oldest.arch))
+        groups.append([worker for worker in alike if worker.platform.release >= oldest.release])
+    return sorted(groups, key=lambda group: -sum(worker.slots for worker in group))
+
+
+def _unusable(needs: Needs, platform: Platform) -> list[Distribution]:
+    compiled = (d for d in needs.installed.values() if d.kind in (WHEEL, EDITABLE) and not is_portable(d))
+    return [d for d in compiled if not wheel_tags.supports(platform, wheel_tags.current(), d.tags)]
+
+
+def _add_packages(build: Build, needs: Needs) -> None:
+    platform, declared = build.platform, needs.declared()
+    copied = [d for d in needs.installed.values() if d.kind in (WHEEL, EDITABLE)]
+    requires = {d.name: distributions.requirements(d.info) for d in copied}
+    unneeded = markers.unneeded(requires, declared, platform)
+
+    failures: dict[str, list[str]] = {}  # the distributions, by reason
+    for wanted in _unusable(needs, platform):
+        if wanted.name in unneeded:
+            build.dropped.add(wanted.name)
+            continue
+        try:
+            build.packages[wanted.name] = uv_builds.wheel(wanted, platform)
+        except UnavailableError as e:
+            failures.setdefault(str(e), []).append(str(wanted))
+    for reason, names in failures.items():
+        remedy = "Remove it, choose a version with a wheel for that platform, or install it on the node"
+        build.problems.append(f"{first_few(names)}: {reason}. {remedy}.")
+
+    kept = [declared, *(own for name, own in requires.items() if name not in unneeded)]
+    further = [(name, line) for own in kept for name, line in own if markers.selects(line, platform)]
+    further += [requirement for d in build.packages.values() for requirement in distributions.requirements(d.info)]
+    try:
+        build.packages.update(uv_builds.dependencies(further, platform, needs.installed, declared))
+    except UnavailableError as e:
+        build.problems.append(f"The dependencies on that platform: {e}. Install them on the node.")
+
+
+def _add_python(build: Build, own: Offer | None) -> None:
+    if own and own.fits(build.platform):
+        return
+    if own and own.prefix:
+        _add_conda(build, sys.base_prefix)
+    elif any(worker.lacks_python for worker in build.workers):
+        try:
+            build.interpreter = interpreter(build.platform)
+        except UnavailableError as e:
+            if all(worker.lacks_python for worker in build.workers):
+                build.problems.append(f"Python {VERSION}: {e}. Start the node with python{VERSION} in its PATH.")
+
+
+def _add_conda(build: Build, prefix: str) -> None:
+    try:
+        build.conda = conda_builds.environment(prefix, build.platform)
+    except UnavailableError as e:
+        build.problems.append(f"{prefix}: {e}. It needs micromamba, and versions that exist for that platform.")
+
+
+def interpreter(worker: Platform) -> str:
+    """Returns the directory of a Python of this program's minor version for a worker: uv's, or else conda-forge's."""
+    if wheel_tags.current().abi != "cp" + VERSION.replace(".", ""):
+        raise UnavailableError("only the standard build of CPython can be downloaded")
+    installers = [tool.install_python for tool in (uv_builds, conda_builds) if tool.program()]
+    if not installers:
+        raise UnavailableError("neither uv nor micromamba, which could download it, is installed")
+
+    def fill(directory: str, final: str) -> None:
+        reasons = []
+        for install in installers:
+            try:
+                install(worker, directory, final)
+                return
+            except UnavailableError as e:
+                reasons.append(str(e))
+        raise UnavailableError("; ".join(reasons))
+
+    machine = worker._replace(interpreter="", abi=f"Python {VERSION}")
+    directory = downloads.obtain("an interpreter", machine, "", fill)
+    for name in sorted(os.listdir(directory)):
+        if os.path.exists(os.path.join(directory, name, interpreters.EXECUTABLE)):
+            return os.path.join(directory, name)
+    raise UnavailableError(f"the download left no interpreter in {directory}")

@@ -1,0 +1,112 @@
+"""Creates conda environments for other platforms with micromamba, on the program's machine (see downloads)."""
+
+from __future__ import annotations
+
+import collections
+import json
+import os
+import re
+import shutil
+from collections.abc import Iterable, Mapping
+from typing import Any
+
+from .._packages import distributions, interpreters
+from .._packages.interpreters import VERSION
+from .._packages.wheel_tags import Platform
+from .._system.output import first_few, report_once
+from . import downloads
+from .downloads import UnavailableError
+
+# The directory of a download that has the environment.
+PREFIX = "conda"
+
+# Programs import the packages that depend on one of these, so those always keep their versions.
+_LANGUAGES = {"python", "r-base"}
+
+_Records = Mapping[str, Mapping[str, Any]]
+
+
+def program() -> str | None:
+    """Returns the path of micromamba. Its installer defines a shell function, and may leave PATH alone."""
+    return shutil.which("micromamba") or shutil.which(os.environ.get("MAMBA_EXE", ""))
+
+
+def install_python(worker: Platform, directory: str, final: str) -> None:
+    """Fills a download with conda-forge's Python of this program's minor version."""
+    _create(worker, directory, final, ["--channel", "conda-forge", f"python={VERSION}"])
+
+
+def environment(prefix: str, worker: Platform) -> str:
+    """Returns the directory of a worker's counterpart of a conda environment, and names the versions that differ."""
+    if program() is None:
+        raise UnavailableError("micromamba, which could create it for that platform, is not in PATH")
+    own = _records(prefix)
+    requested, channels = _requested(prefix, own), _channels(own)
+
+    def exact(names: Iterable[str]) -> list[str]:
+        return [f"{name}=={own[name]['version']}" for name in sorted(names)]
+
+    def fill(directory: str, final: str) -> None:
+        arguments = [*channels, *exact(requested - {"python"})]
+        if "python" in own:
+            arguments.append("python=" + ".".join(own["python"]["version"].split(".")[:2]))
+        shared = _solve(worker, directory, arguments).intersection(own)  # each platform has libraries of its own
+        try:
+            _solve(worker, directory, [*arguments, *exact(shared)])
+        except UnavailableError:
+            shared = {name for name in shared if _LANGUAGES.intersection(_dependencies(own[name]))}
+        _create(worker, directory, final, [*arguments, *exact(shared)])
+
+    what = f"the conda environment {os.path.basename(prefix)}"
+    inputs = ascii([channels, sorted(requested), exact(own), os.environ.get("CONDA_OVERRIDE_CUDA")])
+    built = os.path.join(downloads.obtain(what, worker, inputs, fill), PREFIX)
+    versions = {name: record["version"] for name, record in _records(built).items() if name in own}
+    if others := [f"{name} {version}" for name, version in versions.items() if version != own[name]["version"]]:
+        report_once(built, f"warning: for {worker}, {what} has other versions than yours ({first_few(others)})")
+    return built
+
+
+def _records(prefix: str) -> _Records:
+    return {name: interpreters.conda_record(path) for name, path in interpreters.conda_records(prefix).items()}
+
+
+def _dependencies(record: Mapping[str, Any]) -> list[str]:
+    return [line.split()[0] for line in record["depends"]]
+
+
+def _requested(prefix: str, own: _Records) -> set[str]:
+    """Returns the packages that the user has asked for, and those that no other package needs."""
+    history = distributions.read_text(prefix, "conda-meta/history") or ""
+    specs = " ".join(re.findall(r"(?m)^# (?:update|install|create) specs:(.*)", history))
+    asked = re.findall(r"""['"](?:[^'"]*::)?([\w.-]+)""", specs)
+    needed = {name for record in own.values() for name in _dependencies(record)}
+    return {name for name in own if name in asked or name not in needed}
+
+
+def _channels(own: _Records) -> list[str]:
+    """Returns the options for the channels that the packages came from, the most used first."""
+    used = collections.Counter(record["url"].rsplit("/", 2)[0] for record in own.values() if record["url"])
+    if not used:
+        raise UnavailableError("its packages do not say which channel they came from")
+    return [f"--channel={url}" for url, _ in used.most_common()]
+
+
+def _solve(worker: Platform, directory: str, arguments: list[str]) -> set[str]:
+    """Returns the names of the packages that _create would install."""
+    _create(worker, directory, directory, ["--dry-run", *arguments])  # with --json, it would not explain a failure
+    answer = json.loads(_create(worker, directory, directory, ["--dry-run", "--json", *arguments]))
+    return {package["name"] for package in answer["actions"]["LINK"]}
+
+
+def _create(worker: Platform, directory: str, final: str, arguments: list[str]) -> str:
+    arch = "64" if worker.arch == "x86_64" else worker.arch
+    release = ".".join(map(str, worker.release))
+    if worker.system == "glibc":
+        platform, variables = f"linux-{arch}", {"CONDA_OVERRIDE_GLIBC": release}
+    elif worker.system == "macOS":
+        platform, variables = f"osx-{arch}", {"CONDA_OVERRIDE_OSX": release}
+    else:
+        raise UnavailableError("conda has no packages for that platform")
+    command = [str(program()), "create", "--yes", "--quiet", "--no-pyc", "--override-channels", "--platform", platform]
+    command += ["--prefix", os.path.join(directory, PREFIX), "--relocate-prefix", os.path.join(final, PREFIX)]
+    return downloads.run([*command, *arguments], {**variables, "MAMBA_REGISTER_ENVS": "false"})
