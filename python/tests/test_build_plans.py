@@ -28,7 +28,13 @@ FOR_MAC, FOR_AMD, FOR_ARM = (
 
 def peer(name: str, arch: str, libc: str = "glibc-2.36", pythons: str = VERSION, **fields: Any) -> dict[str, Any]:
     return {
-        **dict(name=name, id=name, self=False, state="alive", kinds=["exec"], slots=2, memory=1 << 30),
+        "name": name,
+        "id": name,
+        "self": False,
+        "state": "alive",
+        "kinds": ["exec"],
+        "slots": 2,
+        "memory": 1 << 30,
         "platform": ["os=darwin" if libc.startswith("macOS") else "os=linux", f"arch={arch}"],
         "capabilities": [f"meshnode/libc={libc}", f"meshnode/pythons={pythons}"],
         **fields,

@@ -128,10 +128,8 @@ def _choose(workers: Sequence[Worker], runs_own: Callable[[Worker], bool], fill:
 
 def _groups(workers: Sequence[Worker]) -> list[list[Worker]]:
     """Returns, for each platform, the workers that can run a build for it. Those with the most slots come first."""
-    groups = []
-    for oldest in sorted({worker.platform for worker in workers}):
-        alike = (w for w in workers if (w.platform.system, w.platform.arch) == (oldest.system, oldest.arch))
-        groups.append([worker for worker in alike if worker.platform.release >= oldest.release])
+    platforms = sorted({worker.platform for worker in workers})
+    groups = [[worker for worker in workers if worker.platform.runs_builds_for(oldest)] for oldest in platforms]
     return sorted(groups, key=lambda group: -sum(worker.slots for worker in group))
 
 
@@ -147,7 +145,7 @@ def _add_packages(build: Build, needs: Needs) -> None:
     unneeded = markers.unneeded(requires, declared, platform)
 
     failures: dict[str, list[str]] = {}  # the distributions, by reason
-    for wanted in _unusable(needs, platform):
+    for wanted in sorted(_unusable(needs, platform)):
         if wanted.name in unneeded:
             build.dropped.add(wanted.name)
             continue

@@ -27,6 +27,7 @@ class Supplier:
         self._packages = packages
         self._offer = offer
         self._left_out: set[str] = set()
+        self._built: dict[Platform, FileSet] = {}  # the interpreters that were offered in place of this program's
 
     def inline(self) -> dict[str, Callable[..., None]]:
         """Returns the handlers that may wait for a download, which must not delay other workers."""
@@ -34,6 +35,24 @@ class Supplier:
             "package_build": functools.partial(in_thread, self._package),
             "python_build": functools.partial(in_thread, self._interpreter),
         }
+
+    def offer_interpreter(
+        self, require: Mapping[str, Any], here: bool
+    ) -> tuple[interpreters.Offer | None, Archive | None]:
+        """Offers this program's interpreter or its build for the workers, and stores it for nodes without Python."""
+        if package_source.inherited is not None:  # a worker passes on what its program has offered
+            offer = interpreters.received()
+            return offer and offer._replace(prefix=offer.prefix and sys.base_prefix), None
+        if not node.is_running():
+            return None, None  # a private node runs this very interpreter
+        offer = interpreters.offer()
+        needs = builds.Needs({}, offer)  # a worker asks for each package that it imports
+        build = builds.Build() if here else builds.for_mesh(needs, require)
+        build.warn()
+        if built := build.offer():
+            files = self._built[build.platform] = build.installation().read()
+            return built, transfer.keep(files)
+        return offer, transfer.keep(interpreters.alone()) if offer else None
 
     def leave_out(self, session: Session, node: str, reason: str) -> bool:
         """Reports whether a worker should hand its call to the other nodes, which the last node cannot do."""
@@ -58,33 +77,17 @@ class Supplier:
         return found
 
     def _interpreter(self, link: Link, worker: Platform, own: bool) -> list[str] | str:
-        """Returns the digests of this program's interpreter if own is set, or else of one that it downloads."""
+        """Returns the digests of the offered interpreter if own is set, or else of one that it downloads."""
         if package_source.inherited is not None:
             return package_source.inherited[1].ask("python_build", worker, own)  # type: ignore[no-any-return]
+        if own:
+            built = [files for platform, files in list(self._built.items()) if worker.runs_builds_for(platform)]
+            return [self._offer(files) for files in built[:1] or self._own_interpreter]
         try:
-            sets = (
-                self._own_interpreter if own else [interpreters.installation(False, builds.interpreter(worker)).read()]
-            )
+            return [self._offer(interpreters.installation(False, builds.interpreter(worker)).read())]
         except UnavailableError as e:
             return str(e)
-        return [self._offer(files) for files in sets]
 
     @functools.cached_property
     def _own_interpreter(self) -> list[FileSet]:
         return interpreters.file_sets()
-
-
-def offer_interpreter(require: Mapping[str, Any], here: bool) -> tuple[interpreters.Offer | None, Archive | None]:
-    """Offers this program's interpreter or its build for the workers, and stores it for nodes without Python."""
-    if package_source.inherited is not None:  # a worker passes on what its program has offered
-        offer = interpreters.received()
-        return offer and offer._replace(prefix=offer.prefix and sys.base_prefix), None
-    if not node.is_running():
-        return None, None  # a private node runs this very interpreter
-    offer = interpreters.offer()
-    needs = builds.Needs({}, offer)  # a worker asks for each package that it imports
-    build = builds.Build() if here else builds.for_mesh(needs, require)
-    build.warn()
-    if (built := build.offer()) and (archive := transfer.keep(build.installation().read())):
-        return built._replace(sets=[archive]), archive
-    return offer, transfer.keep(interpreters.alone()) if offer else None

@@ -33,7 +33,7 @@ from ..errors import MeshError
 from . import uv_builds
 from .groups import Grouper
 from .launch import GPU_VARIABLES, command, thread_limits
-from .other_platforms import Supplier, offer_interpreter
+from .other_platforms import Supplier
 from .worker_file import worker_file
 
 # Receives whether the function returned, and its value or exception.
@@ -125,7 +125,7 @@ class Program:
         if not settings.process and uv_builds.available():  # once a process has started, it cannot move
             environment["MESHNODE_UV"] = "1"
         if settings.env == package_source.CALLER:
-            start = command(environment, *offer_interpreter(settings.reserve, here))
+            start = command(environment, *self._supplier.offer_interpreter(settings.reserve, here))
         else:
             start = command(environment)
         options = Options(

@@ -24,9 +24,7 @@ def main(wheel_tags_source: str, submitter: list[Any], sent: list[Any], compiled
     foreign = (here.system, here.arch) != (there.system, there.arch)
 
     problems, omit = [], []
-    oldest = wheel_tags.Platform(*sent)
-    fits = (here.system, here.arch) == (oldest.system, oldest.arch) and here.release >= oldest.release
-    if sys.argv[1] == "sent" and not fits:
+    if sys.argv[1] == "sent" and not here.runs_builds_for(wheel_tags.Platform(*sent)):
         problems.append(f"it runs {here}, for which the job's Python was not built")
     for name, version, tags in compiled:
         if wheel_tags.supports(here, there, tags):

@@ -44,9 +44,9 @@ def main(directory: Path, argument: str) -> None:
     with api.at(request["node"]):
         build = builds.for_mesh(builds.Needs(installed, own, declared), request["require"])
     build.check()
-    python = build.offer() or own
-    if python and not python.fits(build.platform):
-        python = None
+    python = build.offer()
+    if python is None and all(worker.is_like_this_machine() for worker in build.workers):
+        python = own
 
     if source:
         tree = command_tree.of_target(sites[0])

@@ -25,6 +25,10 @@ class Platform(NamedTuple):
     release: tuple[int, ...]  # of the system; empty if unknown
     arch: str
 
+    def runs_builds_for(self, other: Platform) -> bool:
+        """Reports whether this machine is of another's kind, and at least as new."""
+        return (self.system, self.arch) == (other.system, other.arch) and self.release >= other.release
+
     def __str__(self) -> str:
         return " ".join(filter(None, (self.abi, "on", self.arch, self.system, ".".join(map(str, self.release)))))
 
