@@ -135,6 +135,11 @@ class _Session:
         stream = self.connection.makefile("rb")
         while (head := b"".join(iter(lambda: stream.readline().strip(), b""))).startswith(b"HEAD"):  # a probe
             self.connection.sendall(b"HTTP/1.1 405 Method Not Allowed\r\nX-Meshnode-Strict: true\r\n\r\n")
+        if not head:  # the program has only checked that the node runs
+            self.node.sessions.remove(self)
+            stream.close()
+            self.connection.close()
+            return
         route = head.partition(b" ")[2].partition(b" ")[0]
         if route.startswith((b"/v1/filesets", b"/v1/envs", b"/v1/fs/", b"/v1/peers")):
             self.node.sessions.remove(self)

@@ -10,14 +10,13 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/meshnode/meshnode/internal/exec/envspec"
 )
 
-// These start the labels from which a submitter learns what a worker can run. The Python module worker_platforms
-// reads them.
-const (
-	libcLabel    = "meshnode/libc="    // such as glibc-2.36, musl or macOS-14.5
-	pythonsLabel = "meshnode/pythons=" // the minor versions in PATH, such as 3.9,3.12
-)
+// pythonsLabel starts the label with the minor versions in PATH, such as 3.9,3.12. The Python module
+// worker_platforms reads it.
+const pythonsLabel = "meshnode/pythons="
 
 const (
 	// oldestPython and newestPython bound the minor versions of Python 3 that are looked for.
@@ -31,7 +30,7 @@ var releasePattern = regexp.MustCompile(`\d+\.\d+`)
 func Labels() []string {
 	labels := []string{pythonsLabel + strings.Join(pythons(), ",")}
 	if name := libc(); name != "" {
-		labels = append(labels, libcLabel+name)
+		labels = append(labels, envspec.LibcLabel+name)
 	}
 	return labels
 }

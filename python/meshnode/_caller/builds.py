@@ -59,7 +59,7 @@ class Build:
         return interpreters.installation(bool(self.conda), self.conda or self.interpreter)
 
     def check(self) -> None:
-        """Is like warn, but raises MeshError unless a worker may have a Python with its own copy of what is missing."""
+        """Is like warn, but raises MeshError unless a worker may have its own copy of the missing parts."""
         # A machine like this one may have this very Python, outside its PATH.
         if self.problems and all(w.lacks_python and not w.is_like_this_machine() for w in self.workers):
             raise MeshError(self.explain())

@@ -1,0 +1,47 @@
+package pipeline
+
+import (
+	"context"
+	"slices"
+
+	"github.com/meshnode/meshnode/internal/frontend/native"
+	"github.com/meshnode/meshnode/internal/frontend/sbatch"
+	"github.com/meshnode/meshnode/protocol"
+)
+
+// PlacePrograms restricts a job to the nodes that can run its compiled programs, and fails if there are none.
+func PlacePrograms(ctx context.Context, node PeerLister, job native.Job, need *protocol.Require, notify func(Notice)) error {
+	programs := native.Find(job)
+	if len(programs) == 0 {
+		return nil
+	}
+
+	placed, err := native.Place(programs, need.Labels, workersFor(ctx, node, *need))
+	if err != nil {
+		return err
+	}
+	for _, text := range placed.Warnings {
+		notify(FileWarning(text))
+	}
+	need.Labels = slices.Concat(need.Labels, placed.Labels)
+	return nil
+}
+
+// workersFor returns the members that suit a job and are large enough for it, and those of which that is unknown.
+func workersFor(ctx context.Context, node PeerLister, need protocol.Require) (workers []native.Worker) {
+	peers, silent, _ := node.AllPeers(ctx) // the submission reports a failure
+	if len(silent) > 0 {
+		workers = append(workers, native.Worker{})
+	}
+	for _, p := range peers {
+		n := sbatch.NodeOf(p)
+		hasRoom := n.Slots >= need.Cores && n.Memory >= need.Memory && n.GPUs*protocol.WholeGPU >= need.MilliGPUs
+		switch {
+		case n.Suits(need) && hasRoom:
+			workers = append(workers, native.Worker{Name: p.Name, Labels: slices.Concat(p.Platform, p.Capabilities)})
+		case len(p.Kinds) == 0 && !p.Self:
+			workers = append(workers, native.Worker{Name: p.Name})
+		}
+	}
+	return workers
+}
