@@ -14,6 +14,7 @@ import (
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
 	"github.com/meshnode/meshnode/internal/net/mesh"
 	"github.com/meshnode/meshnode/internal/net/mesh/nat"
+	"github.com/meshnode/meshnode/internal/sys/cgroup"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -43,9 +44,10 @@ func (n *Node) Checkup(ctx context.Context) []Finding {
 		Sandbox:   n.tenants.Describe(),
 		NoMounts:  n.offer.noMounts,
 		NoImages:  n.offer.noImages,
-		Resources: checkup.Resources{Slots: n.cfg.Slots, Cores: runtime.NumCPU(), Promised: n.cfg.Memory, Memory: machine.Memory(), Group: machine.OwnGroup()},
+		Resources: checkup.Resources{Slots: n.cfg.Slots, Cores: runtime.NumCPU(), Promised: n.cfg.Memory, Memory: machine.Memory(), Group: cgroup.OwnLimits()},
 	}
 	f.NoRankNetwork = n.offer.noRankNetwork
+	f.Cgroups, f.NoCgroups = cgroup.Delegated()
 	f.Layers, f.NoLayers = sandbox.Probe()
 	incomplete := n.askMembers(ctx, &f)
 	f.Future.Names, f.Future.Ahead = n.entries.Future()

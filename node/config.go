@@ -14,10 +14,12 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/dataflow/shuffle"
+	"github.com/meshnode/meshnode/internal/doctor/machine"
 	"github.com/meshnode/meshnode/internal/exec/released"
 	"github.com/meshnode/meshnode/internal/exec/task"
 	"github.com/meshnode/meshnode/internal/net/cluster"
 	"github.com/meshnode/meshnode/internal/net/mesh"
+	"github.com/meshnode/meshnode/internal/sys/cgroup"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -36,6 +38,7 @@ type Config struct {
 	NoNAT     bool     // disable reachability probes, port mapping and hole punching
 	NoRelay   bool     // neither relay for other members nor use them as relays
 
+	// The defaults of Slots and Memory stay within the limits of the process's cgroup.
 	Slots     int             // tasks that run at once; the default is the number of cores
 	Memory    int64           // bytes for all tasks and pool workers together; the default is 1 GiB per slot
 	Labels    []string        // NAME or NAME=VALUE, which jobs may require
@@ -99,8 +102,9 @@ func (c Config) withDefaults() Config {
 		c.Name, _ = os.Hostname()
 	}
 	c.Version = cmp.Or(c.Version, api.Version)
-	c.Slots = cmp.Or(c.Slots, runtime.NumCPU())
-	c.Memory = cmp.Or(c.Memory, int64(c.Slots)<<30)
+	group := cgroup.OwnLimits()
+	c.Slots = cmp.Or(c.Slots, machine.Cores(group))
+	c.Memory = cmp.Or(c.Memory, machine.TaskMemory(group, int64(c.Slots)<<30))
 	c.Logger = cmp.Or(c.Logger, slog.New(slog.DiscardHandler))
 	return c
 }

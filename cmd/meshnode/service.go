@@ -83,6 +83,7 @@ func (o *installOptions) run(x *invocation) error {
 	if err != nil {
 		return err
 	}
+	s = s.InAvailableDomain(x.ctx)
 	command, err := service.NewCommand(given.Without("dir", "join", "join-file", "start-timeout").Strings(), o.StopTimeout)
 	if err != nil {
 		return err

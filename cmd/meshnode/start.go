@@ -111,7 +111,7 @@ func (o *startOptions) addFlags(cmd *cobra.Command) {
 	f.StringArrayVar(&o.Config.Listen, "listen", nil, "multiaddr to listen on; may be repeated (default: one port on all IPv4 and IPv6 addresses)")
 	f.StringArrayVar(&o.Config.Announce, "announce", nil, "public address of this node, such as 203.0.113.7:4001, if it is not a local one; may be repeated")
 	f.IntVar(&o.Config.Slots, "slots", 0, "number of tasks to run at once (default: the number of cores)")
-	f.Var(flagvalue.Size(&o.Memory), "task-memory", "total memory of all tasks and pool workers (default: the machine's memory)")
+	f.Var(flagvalue.Size(&o.Memory), "task-memory", "total memory of all tasks and pool workers (default: the machine's or the container's)")
 	f.Var(flagvalue.Size(&o.Config.TaskDisk), "task-disk", "maximum size of one task's directory (default: half of the free disk space)")
 	f.Var((*flagvalue.Amounts)(&o.Config.Resources), "resource", "units of a named resource that tasks can reserve, such as license=2; may be repeated")
 	f.StringArrayVar(&o.Config.Labels, "label", nil, "label that jobs can require, NAME or NAME=VALUE; may be repeated")

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"runtime"
 	"slices"
 
 	"github.com/meshnode/meshnode/internal/cli/args/input"
@@ -13,7 +12,9 @@ import (
 	"github.com/meshnode/meshnode/internal/cli/node/daemon"
 	"github.com/meshnode/meshnode/internal/cli/ui/advice"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
+	"github.com/meshnode/meshnode/internal/doctor/machine"
 	"github.com/meshnode/meshnode/internal/frontend/parallel/plan"
+	"github.com/meshnode/meshnode/internal/sys/cgroup"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -32,7 +33,7 @@ func (x *invocation) ensureNode(lasting string, slots int) error {
 	if x.ownNode != nil {
 		return nil
 	}
-	t, err := daemon.StartTemporary(x.ctx, min(max(slots, runtime.NumCPU()), protocol.MaxCores))
+	t, err := daemon.StartTemporary(x.ctx, min(max(slots, machine.Cores(cgroup.OwnLimits())), protocol.MaxCores))
 	if errors.As(err, new(*clierr.SignalError)) {
 		return err
 	} else if err != nil {

@@ -14,10 +14,10 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/doctor/actors"
-	"github.com/meshnode/meshnode/internal/doctor/machine"
 	"github.com/meshnode/meshnode/internal/exec/sandbox"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
 	"github.com/meshnode/meshnode/internal/net/mesh"
+	"github.com/meshnode/meshnode/internal/sys/cgroup"
 	"github.com/meshnode/meshnode/internal/sys/disk"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -131,13 +131,13 @@ func TestResources(t *testing.T) {
 	check(t, map[string]expect{
 		"slots":            {slots(Resources{Slots: 4, Cores: 4}), OK, "4 slots on 4 cores", ""},
 		"too many":         {slots(Resources{Slots: 5, Cores: 4}), Warn, "5 slots on 4 cores", "--slots 4"},
-		"a quota":          {slots(Resources{Slots: 4, Cores: 4, Group: machine.Group{Cores: 1.5}}), Warn, "the 1.5 cores", "--slots 1"},
-		"fractional quota": {slots(Resources{Slots: 2, Cores: 4, Group: machine.Group{Cores: 1.5}}), OK, "2 slots", ""},
-		"a tiny quota":     {slots(Resources{Slots: 2, Cores: 4, Group: machine.Group{Cores: 0.2}}), Warn, "0.2 cores", "--slots 1"},
+		"a quota":          {slots(Resources{Slots: 4, Cores: 4, Group: cgroup.Limits{Cores: 1.5}}), Warn, "the 1.5 cores", "--slots 1"},
+		"fractional quota": {slots(Resources{Slots: 2, Cores: 4, Group: cgroup.Limits{Cores: 1.5}}), OK, "2 slots", ""},
+		"a tiny quota":     {slots(Resources{Slots: 2, Cores: 4, Group: cgroup.Limits{Cores: 0.2}}), Warn, "0.2 cores", "--slots 1"},
 		"memory":           {memory(Resources{Promised: 1 << 30, Memory: 1 << 30}), OK, "reserve 1.0 GiB; the machine has 1.0 GiB", ""},
 		"too much":         {memory(Resources{Promised: 2 << 30, Memory: 1 << 30}), Warn, "the machine has 1.0 GiB", "--task-memory 1024MiB"},
 		"cgroup limit": {
-			memory(Resources{Promised: 1 << 30, Memory: 1 << 30, Group: machine.Group{Memory: 1 << 29}}),
+			memory(Resources{Promised: 1 << 30, Memory: 1 << 30, Group: cgroup.Limits{Memory: 1 << 29}}),
 			Warn, "its cgroup allows 512.0 MiB", "--task-memory 512MiB",
 		},
 		"unknown memory": {memory(Resources{Promised: 1 << 30}), OK, "is unknown", ""},
@@ -204,4 +204,23 @@ func TestOutages(t *testing.T) {
 		"one":  {outages(many[:1], health), Bad, "1 of 2 replicas respond", "start or reconnect " + memberLabel("a", a.ID)},
 		"many": {outages(many, health), Bad, "and 2 more durable actors", "job ls"},
 	})
+}
+
+func TestMissingFeaturesAreWarnings(t *testing.T) {
+	cause := errors.New("the cause")
+	for _, runsCommands := range []bool{false, true} {
+		facts := Facts{Exec: runsCommands, NoMounts: cause, NoImages: cause, NoRankNetwork: cause, NoCgroups: cause}
+		var got, want []string
+		for _, f := range facts.Findings() {
+			if strings.Contains(f.Text, cause.Error()) {
+				got = append(got, string(f.Level)+" "+f.Check)
+			}
+		}
+		if runsCommands {
+			want = []string{"warn limits", "warn mounts", "warn ranks", "warn images"}
+		}
+		if !slices.Equal(got, want) {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/meshnode/meshnode/internal/exec/sandbox"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
 	"github.com/meshnode/meshnode/internal/net/mesh"
+	"github.com/meshnode/meshnode/internal/sys/cgroup"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -53,20 +54,24 @@ type Facts struct {
 
 	NoRankNetwork error // why ranks cannot have a private network
 
+	Cgroups   *cgroup.Tree // nil unless scripts get cgroups
+	NoCgroups error        // why a delegated cgroup cannot be used
+
 	Exposure       api.Exposure
 	PortableActors []string // the durable actors whose majority needs a portable node
 }
 
 // Findings runs all checks.
 func (f Facts) Findings() []Finding {
+	runsCommands := f.Exec || f.Sandbox != nil
 	return slices.Concat(
 		identities(f.Mesh), peers(f.Mesh, f.Now), regions(f.Mesh), links(f.Mesh), admission(f.Mesh, f.Now), timing(f.Mesh),
 		port(f.Mesh, f.Reach), clock(f.Now, f.Clocks), future(f.Future), versions(f.Mesh, f.Version),
 		certificate(f.Mesh.Until, f.Mesh.Roles, f.Now), members(f.Mesh),
 		space(f.Store), copies(f.Short, len(groupPeers(f.Mesh).lost)), files(f.Store), slots(f.Resources), memory(f.Resources),
 		gpus(f.GPUs, f.GPUError), pauses(f.Pause, f.Peers), confinement(f.Sandbox), isolation(f.Exec, f.Guards),
-		mounts(f.Exec || f.Sandbox != nil, f.NoMounts), ranks(f.Exec || f.Sandbox != nil, f.NoRankNetwork),
-		images(f.Exec || f.Sandbox != nil, f.NoImages), kernel(f.Layers, f.NoLayers), jobs(f.waitingWithNames()), lasting(f.Lasting, f.Now),
+		enforcement(runsCommands, f.Cgroups.GroupProcesses(), f.NoCgroups), mounts(runsCommands, f.NoMounts), ranks(runsCommands, f.NoRankNetwork),
+		images(runsCommands, f.NoImages), kernel(f.Layers, f.NoLayers), jobs(f.waitingWithNames()), lasting(f.Lasting, f.Now),
 		outages(f.Actors, f.Mesh), portables(f.Exposure, f.PortableActors), refused(f.Refused),
 	)
 }

@@ -41,37 +41,28 @@ func kernel(layers sandbox.Layers, err error) []Finding {
 	return []Finding{ok("kernel", "--sandbox can use %v", layers)}
 }
 
-// mounts reports whether the node runs commands with --mount. Other nodes can, so a lack is not a problem.
+// feature reports whether a node that runs commands has an ability, or else why not.
+func feature(check, ability string, runsCommands bool, err error) []Finding {
+	switch {
+	case !runsCommands:
+		return nil
+	case err != nil:
+		return []Finding{problem(check, Warn, fmt.Sprintf("this node cannot %s: %v", ability, err),
+			"such jobs need another node, or a restart of this one after the cause is removed")}
+	}
+	return []Finding{ok(check, "this node can %s", ability)}
+}
+
 func mounts(runsCommands bool, err error) []Finding {
-	switch {
-	case !runsCommands:
-		return nil
-	case err != nil:
-		return []Finding{ok("mounts", "this node cannot run commands with --mount: %v", err)}
-	}
-	return []Finding{ok("mounts", "this node can run commands with --mount")}
+	return feature("mounts", "run commands with --mount", runsCommands, err)
 }
 
-// images says whether jobs with --image can run here.
 func images(runsCommands bool, err error) []Finding {
-	switch {
-	case !runsCommands:
-		return nil
-	case err != nil:
-		return []Finding{ok("images", "this node cannot run commands with --image: %v", err)}
-	}
-	return []Finding{ok("images", "this node can run commands with --image")}
+	return feature("images", "run commands with --image", runsCommands, err)
 }
 
-// ranks says whether jobs on several nodes get their private network here.
 func ranks(runsCommands bool, err error) []Finding {
-	switch {
-	case !runsCommands:
-		return nil
-	case err != nil:
-		return []Finding{ok("ranks", "this node cannot give the jobs of --nodes a private network: %v", err)}
-	}
-	return []Finding{ok("ranks", "this node can give the jobs of --nodes a private network")}
+	return feature("ranks", "give the jobs of --nodes a private network", runsCommands, err)
 }
 
 // confinement describes what commands in the sandbox can reach. A nil d has no findings.

@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	"github.com/meshnode/meshnode/internal/base/quantity"
-	"github.com/meshnode/meshnode/internal/doctor/machine"
 	"github.com/meshnode/meshnode/internal/exec/gpu"
+	"github.com/meshnode/meshnode/internal/sys/cgroup"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -18,7 +18,7 @@ type Resources struct {
 	Cores    int
 	Promised int64 // total bytes of memory that tasks may reserve
 	Memory   int64 // bytes of physical memory
-	Group    machine.Group
+	Group    cgroup.Limits
 }
 
 // slots compares the number of slots with the available cores.
@@ -49,6 +49,21 @@ func memory(p Resources) []Finding {
 			fmt.Sprintf("restart this node with --task-memory %dMiB", have>>20))}
 	}
 	return []Finding{ok("memory", "tasks may reserve %s; %s %s", quantity.FormatBytes(p.Promised), what, quantity.FormatBytes(have))}
+}
+
+// enforcement says how the limits of scripts are enforced. Processes is their limit, or 0 without cgroups.
+func enforcement(runsCommands bool, processes int64, err error) []Finding {
+	switch {
+	case !runsCommands:
+		return nil
+	case err != nil:
+		return []Finding{problem("limits", Warn, "the kernel does not limit each script's memory and processes: "+err.Error(),
+			"boot with cgroup v2 and its memory controller, or install the service with --system")}
+	case processes == 0:
+		return []Finding{ok("limits", "the kernel does not limit each script's memory and processes; "+
+			"on Linux, it does after meshnode service install")}
+	}
+	return []Finding{ok("limits", "the kernel limits each script to its memory, and to %d processes and threads", processes)}
 }
 
 // gpus lists the GPUs that tasks may reserve. A machine without any has no finding.

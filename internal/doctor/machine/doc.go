@@ -1,4 +1,4 @@
-// Package machine queries the resources of the local machine: memory, cgroup limits, disk space
+// Package machine queries the resources of the local machine: memory, cores, disk space
 // and the open file limit.
 //
 // Results are not cached. Each function takes milliseconds and has no lasting side effects. A value

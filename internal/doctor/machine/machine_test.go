@@ -4,28 +4,25 @@ import (
 	"errors"
 	"io/fs"
 	"path/filepath"
+	"runtime"
 	"testing"
 
+	"github.com/meshnode/meshnode/internal/sys/cgroup"
 	"github.com/meshnode/meshnode/internal/sys/disk"
 )
 
-func TestCgroupLimits(t *testing.T) {
-	for text, want := range map[string]float64{
-		"150000 100000\n": 1.5, "max 100000\n": 0, "": 0, "1": 0, "0 100000": 0, "-5 100000": 0, "5 0": 0, "NaN 5": 0, "+Inf 5": 0,
-	} {
-		if got := parseCPUMax(text); got != want {
-			t.Errorf("cpu.max %q grants %v cores, want %v", text, got, want)
+func TestOffer(t *testing.T) {
+	const physical = 16 << 30
+	for limit, want := range map[int64]int64{0: physical, 512 << 20: 384 << 20, 8 << 30: 7680 << 20, 64 << 30: physical} {
+		if got := TaskMemory(cgroup.Limits{Memory: limit}, physical); got != want {
+			t.Errorf("with a limit of %d bytes, tasks get %d, want %d", limit, got, want)
 		}
 	}
-	for text, want := range map[string]int64{
-		"1073741824\n": 1 << 30, "max\n": 0, "": 0, "-1": 0, "9223372036854771712\n": 0,
-	} {
-		if got := parseMemoryMax(text); got != want {
-			t.Errorf("memory.max %q grants %d bytes, want %d", text, got, want)
+	all := runtime.NumCPU()
+	for quota, want := range map[float64]int{0: all, 0.1: 1, 1: 1, 1.5: min(2, all), 1e6: all} {
+		if got := Cores(cgroup.Limits{Cores: quota}); got != want {
+			t.Errorf("a quota of %v gives %d cores, want %d", quota, got, want)
 		}
-	}
-	if stricter(0, int64(5)) != 5 || stricter(int64(5), 0) != 5 || stricter(3, int64(5)) != 3 || stricter(0, int64(0)) != 0 {
-		t.Error("stricter returned the wrong limit")
 	}
 }
 

@@ -114,12 +114,13 @@ func (s *sessionHost) Shell() string {
 }
 
 func (s *sessionHost) Start(cmd *exec.Cmd) (wait func(), err error) {
-	return leaders.start(cmd, func() error {
+	join := func() error {
 		if s.box != nil {
 			return s.box.Join(cmd)
 		}
 		return sandbox.JoinPlaced(cmd, s.pid, &s.t.layout, &s.t.placement)
-	})
+	}
+	return leaders.start(cmd, func() error { return s.t.Cgroup.Start(join) })
 }
 
 func (s *sessionHost) AmongTerminals(f func() error) error {

@@ -7,6 +7,7 @@ import (
 	"github.com/meshnode/meshnode/internal/base/lifetime"
 	"github.com/meshnode/meshnode/internal/exec/resource"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
+	"github.com/meshnode/meshnode/internal/sys/cgroup"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -32,8 +33,8 @@ func (c *process) watch() {
 	}
 }
 
-// awaitLimit returns the limit that the command has exceeded. The result is empty if the command is
-// over, or if whatever stops it knows the reason.
+// awaitLimit returns the limit that the command has exceeded. The result is empty if the command has
+// ended within its limits, or if whatever stops it knows the reason.
 func (c *process) awaitLimit() (killed subprocess.Result) {
 	t := c.t
 	timer := time.NewTimer(firstSample - time.Since(c.started))
@@ -47,7 +48,7 @@ func (c *process) awaitLimit() (killed subprocess.Result) {
 	for {
 		select {
 		case <-c.over:
-			return killed
+			return t.kernelLimit()
 		case <-t.Stopping():
 			return killed
 		case <-c.full:
@@ -60,14 +61,16 @@ func (c *process) awaitLimit() (killed subprocess.Result) {
 			return subprocess.Failure(protocol.FailTime, "it ran longer than its time limit of %v", c.limit)
 		case <-timer.C:
 		}
+		if exceeded := t.kernelLimit(); exceeded.Kind != "" {
+			return exceeded
+		}
 		timer.Reset(sampleInterval)
 		all := descendants()
 		c.noteHandler(all)
 		used, stopped := sample(all, c.cmd.Process.Pid, t.Memory)
 		c.peak = max(c.peak, used)
 		if used > t.Memory {
-			return subprocess.Failure(protocol.FailMemory, "the command's processes need more memory than its limit of %s%s",
-				resource.FormatBytes(t.Memory), t.MemoryHint)
+			return t.overMemory()
 		}
 		still += sampleInterval
 		if !stopped {
@@ -80,4 +83,29 @@ func (c *process) awaitLimit() (killed subprocess.Result) {
 			return killed
 		}
 	}
+}
+
+// kernelLimit returns the limit that the kernel has enforced on the task's cgroup, if any. The whole
+// command fails then, because its other processes may hang or produce a partial result.
+func (t *task) kernelLimit() (killed subprocess.Result) {
+	switch t.Cgroup.Breach() {
+	case cgroup.NoBreach:
+		return killed
+	case cgroup.OverMemory:
+		return t.overMemory()
+	case cgroup.NodeMemory:
+		killed = subprocess.Failure(protocol.FailTrap,
+			"the node ran out of memory, and the kernel killed one of the command's processes; reserve what it needs with --require mem=SIZE")
+	case cgroup.OverProcesses:
+		killed = subprocess.Failure(protocol.FailTrap,
+			"the command tried to exceed its limit of %d processes and threads; start fewer, or raise TasksMax of the node's service",
+			t.Cgroup.Processes)
+	}
+	killed.Signal = int(syscall.SIGKILL)
+	return killed
+}
+
+func (t *task) overMemory() subprocess.Result {
+	return subprocess.Failure(protocol.FailMemory, "the command's processes need more memory than its limit of %s%s",
+		resource.FormatBytes(t.Memory), t.MemoryHint)
 }

@@ -151,6 +151,7 @@ func (s *Setup) resolve() (plan subprocess.Plan, err error) {
 	plan = subprocess.Plan{Kind: kindName, Files: s.Files.key(), Sandbox: s.Sandbox, ServeMount: s.Mounts.Serve}
 	plan.Owner = s.Files.keptFor()
 	plan.Network = s.Network.Private
+	plan.OwnCgroup = s.Script != nil
 	if s.Script != nil && s.Script.Observer != nil {
 		flush := new(subprocess.Flush)
 		plan.Flush = flush

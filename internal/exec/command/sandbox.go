@@ -77,8 +77,10 @@ func (h *handler) launch(c *process) (err error) {
 	t := c.t
 	if t.Sandbox == nil {
 		h.staging = t.layout.Staging
-		c.cmd, t.placement, err = sandbox.StartPlaced(c.cmd, &t.layout)
-		return err
+		return t.Cgroup.Start(func() (err error) {
+			c.cmd, t.placement, err = sandbox.StartPlaced(c.cmd, &t.layout)
+			return err
+		})
 	}
 	box, err := h.openBox(t)
 	if err != nil {
@@ -96,7 +98,7 @@ func (h *handler) launch(c *process) (err error) {
 		c.outputs[1] = io.MultiWriter(c.denials.printed, c.outputs[1])
 	}
 	t.placement = box.Placement()
-	return box.Start(c.cmd)
+	return t.Cgroup.Start(func() error { return box.Start(c.cmd) })
 }
 
 // asCommand calls f with no more access to files than the current command has. Whatever reads the

@@ -173,7 +173,7 @@ func probeNamespaces() error {
 func namespaceRemedy(sysctl func(name string) string) string {
 	switch {
 	case sysctl("kernel/apparmor_restrict_unprivileged_userns") == "1":
-		return `give this program an AppArmor profile with the rule "userns,", or set kernel.apparmor_restrict_unprivileged_userns=0 with sysctl`
+		return "give the node an AppArmor profile with meshnode doctor --fix"
 	case sysctl("kernel/unprivileged_userns_clone") == "0":
 		return "set kernel.unprivileged_userns_clone=1 with sysctl"
 	case sysctl("user/max_user_namespaces") == "0":

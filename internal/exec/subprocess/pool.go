@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/meshnode/meshnode/internal/base/lifetime"
+	"github.com/meshnode/meshnode/internal/sys/cgroup"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -32,6 +33,7 @@ type Config struct {
 	Idle       time.Duration // idle time after which a child or worker exits; default: 30 s
 	Logger     *slog.Logger  // default: discard
 	Confined   bool          // refuse commands without a sandbox
+	Cgroups    *cgroup.Tree  // if set, holds the groups that Plan.OwnCgroup asks for
 }
 
 func (c Config) withDefaults() Config {
@@ -139,7 +141,7 @@ func (p *Pool) Run(ctx context.Context, r Run) (Report, error) {
 			return Report{}, err
 		}
 		t := newRunning(c, r, plan, p.group.Context().Done())
-		report, err := t.execute(ctx)
+		report, err := p.execute(ctx, t)
 		if t.reusable {
 			p.children.put(c)
 		}
@@ -149,6 +151,24 @@ func (p *Pool) Run(ctx context.Context, r Run) (Report, error) {
 			return report, err
 		}
 	}
+}
+
+// execute runs t, in its own cgroup if it asks for one and the pool has them.
+func (p *Pool) execute(ctx context.Context, t *running) (Report, error) {
+	if !t.plan.OwnCgroup || p.cfg.Cgroups == nil {
+		return t.execute(ctx)
+	}
+
+	var err error
+	if t.cgroup, err = p.cfg.Cgroups.NewGroup(t.memory.Bytes); err != nil {
+		p.cfg.Logger.Warn("failed to create a task's cgroup; its memory is only sampled", "err", err)
+	}
+	defer func() {
+		if err := t.cgroup.Remove(); err != nil {
+			p.cfg.Logger.Warn("failed to remove a task's cgroup", "err", err)
+		}
+	}()
+	return t.execute(ctx)
 }
 
 // awaitTurn adds a token to p.turns, in the order of its calls.

@@ -38,6 +38,8 @@ type Plan struct {
 	// Network, if set, selects a new child in that network, which exits after the run.
 	Network *netns.Config
 
+	// OwnCgroup asks for Settings.Cgroup. That takes milliseconds, which is too long for short tasks.
+	OwnCgroup bool
 	// KillIfEvicted denies the task its grace period when the node needs its memory.
 	KillIfEvicted bool
 	// OnEvent, if set, receives what the handler passes to Task.Notify and Task.Call, on the goroutine

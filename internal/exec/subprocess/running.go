@@ -12,6 +12,7 @@ import (
 	"github.com/meshnode/meshnode/internal/base/stream"
 	"github.com/meshnode/meshnode/internal/exec/redact"
 	"github.com/meshnode/meshnode/internal/exec/resource"
+	"github.com/meshnode/meshnode/internal/sys/cgroup"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -30,6 +31,7 @@ type running struct {
 	closing <-chan struct{}
 	dir     string // the task's directory; "" for a module
 	memory  resource.MemoryLimit
+	cgroup  *cgroup.Group // nil unless the kernel enforces the limits
 
 	lastDir string // that of the child's previous command
 	event   []byte // the parts of an event that have arrived
@@ -125,6 +127,7 @@ func (t *running) execute(ctx context.Context) (Report, error) {
 // encode returns the content of the task frame.
 func (t *running) encode() []byte {
 	settings := Settings{Dir: t.dir, Env: t.run.Env, Redact: t.run.Redact, Memory: t.memory.Bytes, MemoryHint: t.memory.Hint}
+	settings.Cgroup = t.cgroup
 	return protocol.Encode(taskFrame{Kind: t.plan.Kind, Settings: settings, Spec: protocol.Encode(t.plan.Spec)})
 }
 

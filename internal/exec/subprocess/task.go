@@ -11,6 +11,7 @@ import (
 	"github.com/meshnode/meshnode/internal/base/frame"
 	"github.com/meshnode/meshnode/internal/base/lifetime"
 	"github.com/meshnode/meshnode/internal/base/stream"
+	"github.com/meshnode/meshnode/internal/sys/cgroup"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -21,6 +22,8 @@ type Settings struct {
 	Redact     []string // see Run.Redact
 	Memory     int64    // the limit that the handler enforces
 	MemoryHint string   // follows the message that Memory was exceeded
+	// Cgroup, if set, has the run's limits. The handler starts its processes there.
+	Cgroup *cgroup.Group
 }
 
 // Task is the child's side of one run, and a handler's only link to the parent. Sending to the parent

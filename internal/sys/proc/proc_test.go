@@ -37,16 +37,6 @@ func TestStatusField(t *testing.T) {
 	}
 }
 
-func TestUnifiedPath(t *testing.T) {
-	v1, v2 := procfs.Cgroup{HierarchyID: 12, Path: "/x"}, procfs.Cgroup{Path: "/user.slice/a.service"}
-	if path, found := unifiedPath([]procfs.Cgroup{v1, v2}); path != v2.Path || !found {
-		t.Errorf("with both versions: %q, %t", path, found)
-	}
-	if path, found := unifiedPath([]procfs.Cgroup{v1}); found {
-		t.Errorf("with only version 1: %q", path)
-	}
-}
-
 func TestBelow(t *testing.T) {
 	all := []Process{{PID: 12, Parent: 11}, {PID: 20, Parent: 1}, {PID: 11, Parent: 10}, {PID: 10, Parent: 12}}
 	if got, want := Below(all, 10), []Process{all[2], all[0]}; !slices.Equal(got, want) {

@@ -68,22 +68,3 @@ func IO(pid int) (reads, diskWrites int64, err error) {
 	counts, err := read(pid, procfs.Proc.IO)
 	return int64(counts.RChar), int64(counts.WriteBytes), err
 }
-
-// OwnCgroup returns the path of this process in the cgroup v2 hierarchy, if it has one.
-func OwnCgroup() (path string, found bool) {
-	self, err := procfs.Self()
-	if err != nil {
-		return "", false
-	}
-	groups, _ := self.Cgroups() // none if they are unknown
-	return unifiedPath(groups)
-}
-
-func unifiedPath(groups []procfs.Cgroup) (path string, found bool) {
-	for _, g := range groups {
-		if g.HierarchyID == 0 {
-			return g.Path, true
-		}
-	}
-	return "", false
-}

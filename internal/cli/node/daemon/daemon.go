@@ -30,6 +30,7 @@ import (
 	"github.com/meshnode/meshnode/internal/doctor/machine"
 	"github.com/meshnode/meshnode/internal/exec/gpu"
 	"github.com/meshnode/meshnode/internal/server/nodeapi"
+	"github.com/meshnode/meshnode/internal/sys/cgroup"
 	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage"
@@ -38,7 +39,7 @@ import (
 // Options configures the node of a process.
 type Options struct {
 	Config      node.Config   // Run sets Dir, Memory, Logger and Gateway
-	Memory      int64         // limit on task memory; 0 for the machine's memory
+	Memory      int64         // limit on task memory; 0 for that of the machine or the cgroup
 	HasBattery  bool          // Config.Portable was set because the machine has a battery
 	Gateway     string        // address of the HTTP gateway; "" for none
 	Forwards    []string      // "JOB LOCAL:PORT" of the forwards to keep open
@@ -63,19 +64,14 @@ func Run(ctx context.Context, home config.Home, o *Options, out io.Writer) error
 	}
 	o.Config.Dir = dir
 	o.Config.Join = strings.TrimSpace(o.Config.Join)
-	o.Config.Memory = o.Memory
-	if o.Memory == 0 {
-		o.Config.Memory = machine.Memory() // 0 if unknown, which selects the node's default
-		if os.Getenv("GOGC") == "" {
-			debug.SetGCPercent(gcPercent)
-		}
-	} else {
-		debug.SetMemoryLimit(heapLimit(o.Memory))
-	}
+	o.Config.Memory = divideMemory(o.Memory)
 	if o.Memory > 0 && o.Memory < 1<<20 {
 		fmt.Fprintf(os.Stderr, "meshnode: task-memory is %s, which is too little for most tasks; add a unit, as in 8GiB\n", render.Count(int(o.Memory), "byte"))
 	}
 	o.Config.Logger = slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: o.LogLevel}))
+	if _, err := cgroup.Delegated(); err != nil { // this must precede the first child process
+		o.Config.Logger.Warn("cannot use the service's cgroup; the memory of scripts is only sampled", "err", err)
+	}
 	if o.Config.GPUs, o.Config.GPUError = gpu.Detect(ctx, os.LookupEnv); o.Config.GPUError != nil {
 		o.Config.Logger.Warn("this node cannot offer all of its GPUs", "offered", len(o.Config.GPUs), "error", o.Config.GPUError)
 	}
@@ -165,6 +161,23 @@ func (o *Options) leaveTerminal(ctx context.Context, log *logFile) error {
 		return o.Ready.Close()
 	}
 	return nil
+}
+
+// divideMemory tunes the garbage collector for Options.Memory, and returns the memory for tasks.
+func divideMemory(given int64) int64 {
+	if given != 0 {
+		debug.SetMemoryLimit(heapLimit(given))
+		return given
+	}
+
+	if os.Getenv("GOGC") == "" {
+		debug.SetGCPercent(gcPercent)
+	}
+	group := cgroup.OwnLimits()
+	if group.Memory > 0 && os.Getenv("GOMEMLIMIT") == "" {
+		debug.SetMemoryLimit(heapLimit(group.Memory))
+	}
+	return machine.TaskMemory(group, machine.Memory()) // 0 if unknown, which selects the node's default
 }
 
 // heapLimit returns the part of a node's memory that its heap may take, including garbage.

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
+	"github.com/meshnode/meshnode/internal/sys/cgroup"
 )
 
 // ServiceVariable is set by the services that meshnode service installs. Its value is the
@@ -26,12 +27,17 @@ type Supervisor struct {
 	System  bool   `json:"system"` // it belongs to the machine, not to a user's session
 	// Installed means that meshnode service wrote it, so it does not restart a node that stopped cleanly.
 	Installed bool `json:"installed"`
+	// Background means that launchd runs a user's service outside of any desktop session.
+	Background bool `json:"background,omitempty"`
 }
 
 // Variable returns the value of ServiceVariable for s.
 func (s Supervisor) Variable() string {
 	if s.System {
 		return s.Manager + "/system/" + s.Name
+	}
+	if s.Background {
+		return s.Manager + "/background/" + s.Name
 	}
 	return s.Manager + "/user/" + s.Name
 }
@@ -43,6 +49,9 @@ func (s Supervisor) Target() string { return s.Domain() + "/" + s.Name }
 func (s Supervisor) Domain() string {
 	if s.System {
 		return "system"
+	}
+	if s.Background {
+		return "user/" + strconv.Itoa(os.Getuid())
 	}
 	return "gui/" + strconv.Itoa(os.Getuid())
 }
@@ -72,12 +81,13 @@ func ownSupervisor() *Supervisor {
 
 func findSupervisor(getenv func(string) string, pid, parent int, cgroups string) *Supervisor {
 	if parts := strings.SplitN(getenv(ServiceVariable), "/", 3); len(parts) == 3 {
-		return &Supervisor{Manager: parts[0], System: parts[1] == "system", Name: parts[2], Installed: true}
+		return &Supervisor{Manager: parts[0], System: parts[1] == "system", Background: parts[1] == "background", Name: parts[2], Installed: true}
 	}
 	// A terminal's shell inherits the managers' variables, so the process must be checked too.
 	if getenv("SYSTEMD_EXEC_PID") == strconv.Itoa(pid) {
 		for line := range strings.Lines(cgroups) {
-			if name := path.Base(strings.TrimSpace(line)); strings.HasSuffix(name, ".service") && !strings.HasPrefix(name, "user@") {
+			unit := strings.TrimSuffix(strings.TrimSpace(line), "/"+cgroup.NodeGroup)
+			if name := path.Base(unit); strings.HasSuffix(name, ".service") && !strings.HasPrefix(name, "user@") {
 				return &Supervisor{Manager: Systemd, Name: name, System: !strings.Contains(line, "/user@")}
 			}
 		}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"html"
 	"maps"
+	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -42,17 +43,18 @@ const plistFormat = xml.Header + `<!DOCTYPE plist PUBLIC "-//Apple//DTD PLIST 1.
 
 // plist holds the values of a launchd job's property list.
 type plist struct {
-	label     string
-	args      []string
-	env       map[string]string
-	user      string // empty for a user's own agent
-	log       string
-	killAfter int // seconds
+	label      string
+	args       []string
+	env        map[string]string
+	user       string // empty for a user's own agent
+	background bool   // see daemon.Supervisor
+	log        string
+	killAfter  int // seconds
 }
 
 // render returns the file. A template would keep the linker from dropping the program's unused methods.
 func (p plist) render() []byte {
-	var args, env, user string
+	var args, env, scope string
 	for _, arg := range p.args {
 		args += "\n\t\t" + element("string", arg)
 	}
@@ -60,9 +62,12 @@ func (p plist) render() []byte {
 		env += "\n\t\t" + element("key", name) + element("string", p.env[name])
 	}
 	if p.user != "" {
-		user = "\n\t<key>UserName</key>" + element("string", p.user)
+		scope = "\n\t<key>UserName</key>" + element("string", p.user)
 	}
-	return fmt.Appendf(nil, plistFormat, element("string", p.label), args, env, user, element("string", p.log), p.killAfter)
+	if p.background {
+		scope = "\n\t" + backgroundSession
+	}
+	return fmt.Appendf(nil, plistFormat, element("string", p.label), args, env, scope, element("string", p.log), p.killAfter)
 }
 
 // element returns an XML element whose text is escaped.
@@ -92,7 +97,31 @@ func (launchd) definition(s *Service, c Command) (text []byte, err error) {
 			return nil, err
 		}
 	}
-	return plist{label: s.Name, args: args, env: env, user: user, log: log, killAfter: c.killAfter()}.render(), nil
+	return plist{label: s.Name, args: args, env: env, user: user, background: s.Background, log: log, killAfter: c.killAfter()}.render(), nil
+}
+
+// backgroundSession lets launchd load an agent into the domain user/UID.
+const backgroundSession = "<key>LimitLoadToSessionType</key><string>Background</string>"
+
+// isBackgroundAgent reports whether a property list is installed, and belongs to the domain user/UID.
+func isBackgroundAgent(file string) bool {
+	text, _ := os.ReadFile(file)
+	return strings.Contains(string(text), backgroundSession)
+}
+
+// InAvailableDomain returns the service as it can be installed now. The launchd domain gui/UID exists only
+// while the user is logged in at the screen, so a Mac that is reached by SSH may need user/UID. A service
+// that is installed there stays there, so it is never loaded in both.
+func (s *Service) InAvailableDomain(ctx context.Context) *Service {
+	if s.Manager != daemon.Launchd || s.System || s.Background {
+		return s
+	}
+	if _, err := s.host.Run(ctx, "launchctl", "print", s.Domain()); err == nil {
+		return s
+	}
+	moved := *s
+	moved.Background = true
+	return &moved
 }
 
 // unload stops and unloads the service if it is loaded.

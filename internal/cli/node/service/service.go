@@ -61,6 +61,29 @@ func run(ctx context.Context, args ...string) (string, error) {
 	return string(out), nil
 }
 
+// AsRoot returns the command that runs args as root.
+func (h Host) AsRoot(args ...string) []string {
+	if h.UID == 0 {
+		return args
+	}
+	return append([]string{"sudo"}, args...)
+}
+
+// InstallFile writes a file that root owns and every user can read.
+func (h Host) InstallFile(ctx context.Context, path string, text []byte) error {
+	staging, err := os.MkdirTemp("", "meshnode-service-")
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(staging)
+	staged := filepath.Join(staging, filepath.Base(path))
+	if err := os.WriteFile(staged, text, 0o600); err != nil {
+		return err
+	}
+	_, err = h.Run(ctx, h.AsRoot("install", "-m", "644", staged, path)...)
+	return err
+}
+
 // manager is systemd or launchd.
 type manager interface {
 	// definition returns the contents of the service's file.
@@ -104,6 +127,7 @@ func New(h Host, dir string, system bool) (*Service, error) {
 		if system {
 			s.File = filepath.Join(h.Root, "Library/LaunchDaemons", s.Name+".plist")
 		}
+		s.Background = isBackgroundAgent(s.File)
 	default:
 		return nil, fmt.Errorf("services are supported on Linux and macOS, not on %s", h.OS)
 	}
@@ -170,8 +194,8 @@ func (s *Service) LogCommand() string {
 
 // control runs a command that changes the service, with sudo if that is needed.
 func (s *Service) control(ctx context.Context, args ...string) error {
-	if s.System && s.host.UID != 0 {
-		args = append([]string{"sudo"}, args...)
+	if s.System {
+		args = s.host.AsRoot(args...)
 	}
 	_, err := s.host.Run(ctx, args...)
 	return err
@@ -184,16 +208,7 @@ func (s *Service) writeFile(ctx context.Context, text []byte) error {
 		}
 		return storage.ReplaceFile(s.File, text, true)
 	}
-	staging, err := os.MkdirTemp("", "meshnode-service-")
-	if err != nil {
-		return err
-	}
-	defer os.RemoveAll(staging)
-	staged := filepath.Join(staging, s.Name)
-	if err := os.WriteFile(staged, text, 0o600); err != nil {
-		return err
-	}
-	return s.control(ctx, "install", "-m", "644", staged, s.File)
+	return s.host.InstallFile(ctx, s.File, text)
 }
 
 func (s *Service) removeFile(ctx context.Context) error {

@@ -3,6 +3,7 @@ package service
 import (
 	"context"
 	"encoding/xml"
+	"errors"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -63,7 +64,7 @@ func TestSystemdAcceptsUnits(t *testing.T) {
 		}
 		dump := verify("debug")
 		for _, want := range []string{"Environment: PATH=/" + awkward + "\n",
-			`--dir "/a b %h \$\$HOME \$\${HOME} <x>&; é" start "--name=\"'\\\nUser=x `, "TimeoutStopSec: 2min"} {
+			`--dir "/a b %h \$\$HOME \$\${HOME} <x>&; é" start "--name=\"'\\\nUser=x `, "TimeoutStopSec: 2min", "Delegate: yes"} {
 			if !strings.Contains(dump, want) {
 				t.Errorf("%s: systemd's view of the unit lacks %s", scope, want)
 			}
@@ -126,5 +127,34 @@ func TestLaunchdStatus(t *testing.T) {
 	h, _ := fakeHost(t, "darwin")
 	if st := must(must(New(h, "/d", false)).Status(t.Context())); !st.Running || !st.NeedsLogin {
 		t.Errorf("got %+v, want a running service that needs a login", st)
+	}
+}
+
+func TestLaunchdDomain(t *testing.T) {
+	for domain, hasDesktop := range map[string]bool{"gui/": true, "user/": false} {
+		h, ran := fakeHost(t, "darwin")
+		record := h.Run
+		h.Run = func(ctx context.Context, args ...string) (string, error) {
+			if !hasDesktop && strings.HasPrefix(args[2], "gui/") {
+				return "", errors.New("no such domain")
+			}
+			return record(ctx, args...)
+		}
+
+		s := must(New(h, "/d", false)).InAvailableDomain(t.Context())
+		if err := s.writeFile(t.Context(), must(s.Definition(Command{Program: "/p"}))); err != nil {
+			t.Fatal(err)
+		}
+		if err := s.manager.start(t.Context(), s); err != nil {
+			t.Fatal(err)
+		}
+		if last := (*ran)[len(*ran)-1]; !strings.HasPrefix(last, "launchctl bootstrap "+domain) {
+			t.Errorf("ran %q, want the domain %s", last, domain)
+		}
+
+		hasDesktop = true
+		if later := must(Find(h, "/d")).InAvailableDomain(t.Context()); later.Target() != s.Target() {
+			t.Errorf("after a login at the screen, %s is looked for as %s", s.Target(), later.Target())
+		}
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/meshnode/meshnode/internal/cli/clierr"
+	"github.com/meshnode/meshnode/internal/sys/cgroup"
 )
 
 type systemd struct{}
@@ -23,6 +24,9 @@ KillMode=mixed
 TimeoutStopSec=%d
 # A task that runs out of memory must not stop the node.
 OOMPolicy=continue
+# The node gives each script a cgroup with its own limits.
+Delegate=memory pids
+Environment=` + cgroup.DelegatedVar + `=1
 Restart=on-failure
 RestartSec=5
 # Do not restart after a usage error (2) or after removal from the mesh (3).
@@ -110,9 +114,13 @@ func (systemd) inspect(ctx context.Context, s *Service, st *Status) error {
 	state, err := s.host.Run(ctx, systemctl(s, "show", "--property=ActiveState", "--value", s.Name)...)
 	st.State = strings.TrimSpace(state)
 	st.Running = st.State == "active"
-	if !s.System { // loginctl fails for a user who neither lingers nor is logged in
-		linger, _ := s.host.Run(ctx, "loginctl", "show-user", strconv.Itoa(s.host.UID), "--property=Linger", "--value")
-		st.NeedsLogin = strings.TrimSpace(linger) != "yes"
-	}
+	st.NeedsLogin = !s.System && !s.host.Lingers(ctx)
 	return err
+}
+
+// Lingers reports whether systemd runs the user's services without a login.
+func (h Host) Lingers(ctx context.Context) bool {
+	// loginctl fails for a user who neither lingers nor is logged in.
+	linger, _ := h.Run(ctx, "loginctl", "show-user", strconv.Itoa(h.UID), "--property=Linger", "--value")
+	return strings.TrimSpace(linger) == "yes"
 }
