@@ -33,6 +33,12 @@ nfpms:
     contents:
       - src: LICENSE
         dst: /usr/share/doc/meshnode/copyright
+      - src: internal/cli/node/hostfix/usr.bin.meshnode
+        dst: /usr/share/meshnode/usr.bin.meshnode
+        file_info: {mode: 0644}
+    scripts:
+      postinstall: packaging/postinst
+      preremove: packaging/prerm
 
 checksum:
   name_template: checksums.txt

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"slices"
 	"strings"
 
@@ -11,12 +12,14 @@ import (
 
 	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/node/diagnose"
+	"github.com/meshnode/meshnode/internal/cli/node/hostfix"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/node"
 )
 
 func newDoctor(a *app) *cobra.Command {
-	return a.define(command{
+	var fix, yes bool
+	cmd := a.define(command{
 		use:   "doctor",
 		short: "Diagnose this node and suggest fixes",
 		details: `Doctor checks peers, ports, the clock, the certificate, versions, disk, limits and waiting
@@ -24,9 +27,21 @@ jobs. If the node is stopped, it reports the last error and tries to connect to 
 members that the node knew; it contacts no other host.
 
 Each finding is ok, warn or bad. The exit status is 1 if any finding is bad.`,
-		example: "meshnode doctor\nmeshnode doctor --json | jq -r '.[] | select(.level != \"ok\") | .text'",
+		example: "meshnode doctor\nmeshnode doctor --fix\nmeshnode doctor --json | jq -r '.[] | select(.level != \"ok\") | .text'",
 		json:    true,
+		check: func(x *invocation) error {
+			switch {
+			case yes && !fix:
+				return errors.New("--yes needs --fix")
+			case fix && x.json:
+				return errors.New("--fix cannot be combined with --json")
+			}
+			return nil
+		},
 		run: func(x *invocation) error {
+			if fix {
+				return fixMachine(x, yes)
+			}
 			found, err := diagnose.Findings(x.ctx, x.Home)
 			if err != nil {
 				return err
@@ -45,6 +60,23 @@ Each finding is ok, warn or bad. The exit status is 1 if any finding is bad.`,
 			return err
 		},
 	})
+	cmd.Flags().BoolVar(&fix, "fix", false, "show the changes that this machine needs for all features, and offer to apply them")
+	cmd.Flags().BoolVar(&yes, "yes", false, "with --fix, apply them without asking")
+	return cmd
+}
+
+// fixMachine runs doctor --fix.
+func fixMachine(x *invocation, yes bool) error {
+	host, dir, err := serviceHost(x.app)
+	if err != nil {
+		return err
+	}
+	program, err := os.Executable()
+	if err != nil {
+		return fmt.Errorf("finding this program: %w", err)
+	}
+	consent := func() bool { return yes || render.Confirm(x.ctx, x.in, x.stderr, "apply these changes?") }
+	return hostfix.Machine{Host: host, Dir: dir, Program: program}.Offer(x.ctx, x.out, consent)
 }
 
 // printFindings prints each finding with its hint, followed by a summary.

@@ -30,7 +30,7 @@ var areas = []area{
 	{commands: "access.go", dir: cli, files: "jobs/enter", e2e: "e2e_access* e2e_service*"},
 	{commands: "add.go car.go fs*.go gc.go get.go ipfs.go kv.go mount.go pin.go", dir: cli, files: "treeops", e2e: "e2e_fs* e2e_gateway* e2e_full*"},
 	{commands: "check.go", e2e: "e2e_check*"},
-	{commands: "doctor.go status.go", dir: cli, files: "node/diagnose", e2e: "e2e_alone* e2e_doctor* e2e_top*"},
+	{commands: "doctor.go status.go", dir: cli, files: "node/diagnose node/hostfix", e2e: "e2e_alone* e2e_doctor* e2e_top*"},
 	{commands: "drain.go pause.go", e2e: "e2e_drain* e2e_pause*"},
 	{commands: "each*.go", dir: cli, files: "jobs/each", e2e: "e2e_each* each_*"},
 	{commands: "env.go", dir: "internal", files: "frontend/envplan cli/jobs/launcher cli/jobs/pythonenv cli/node/envtree exec/envsetup exec/envspec exec/relocate",

@@ -1,12 +1,10 @@
 package submit
 
 import (
-	"bufio"
+	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"io"
-	"strings"
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
@@ -26,25 +24,10 @@ func ConfirmSize(ctx context.Context, err error, stdin io.Reader, stderr io.Writ
 		return err
 	}
 	refusal := clierr.WithHint(err, "add --allow-large to send it, or list what the job does not need in "+bundle.IgnoreFile)
-	if !render.IsTerminal(stdin) || !render.IsTerminal(stderr) {
-		return refusal
+	if !render.Confirm(ctx, stdin, stderr, large.Error()+"; send it?") {
+		return cmp.Or(context.Cause(ctx), refusal)
 	}
-
-	fmt.Fprintf(stderr, "meshnode: %v; send it? [y/N] ", large)
-	answers := make(chan string, 1)
-	go func() { // the read cannot be interrupted, so it is abandoned to the process's exit
-		line, _ := bufio.NewReader(stdin).ReadString('\n') // no answer means no
-		answers <- strings.ToLower(strings.TrimSpace(line))
-	}()
-	select {
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	case answer := <-answers:
-		if answer != "y" && answer != "yes" {
-			return refusal
-		}
-		return nil
-	}
+	return nil
 }
 
 // EndReport ends a report on a job with what that was sent without, if it has failures. Err is the report's error,
