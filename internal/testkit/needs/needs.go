@@ -24,6 +24,14 @@ func Time(t testing.TB, why string, args ...any) {
 	}
 }
 
+// Systems skips a test that builds or emulates other systems, unless MESHNODE_TEST_SYSTEMS is set.
+func Systems(t testing.TB) {
+	t.Helper()
+	if os.Getenv("MESHNODE_TEST_SYSTEMS") == "" {
+		t.Skip("NOT RUN, because it is slow: it emulates other systems; run bash .ci/long systems")
+	}
+}
+
 // NotShort skips a test if the -short flag is set.
 func NotShort(t testing.TB, why string) {
 	t.Helper()
