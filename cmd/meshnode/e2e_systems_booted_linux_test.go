@@ -100,9 +100,9 @@ func (g *bootedGuest) exceedLimits() {
 
 // limitOtherKinds checks which tasks have a group. The second rank runs on a node that only samples.
 func (g *bootedGuest) limitOtherKinds() {
-	g.must("meshnode each cat ::: /proc/self/cgroup", `\.service/node$`)
+	g.must("meshnode each 'cd /proc; cat self/{}' ::: cgroup", `\.service/node$`)
 
-	g.must("meshnode submit --name replica --replicas 1 -- 'cat /proc/self/cgroup; sleep 1000'")
+	g.must("meshnode submit --name replica --replicas 1 --port 8000 -- 'cat /proc/self/cgroup; sleep 1000'")
 	g.await("meshnode job logs replica | grep .service/scripts/")
 	g.must("meshnode job cancel replica")
 
