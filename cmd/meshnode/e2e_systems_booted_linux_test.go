@@ -121,13 +121,15 @@ func (g *bootedGuest) surviveRestarts() {
 		g.powerOn()
 	}
 
+	// A power cut may lose the last second of other writes, but neither a committed job nor its inputs.
+	g.must("meshnode put exceed.py /kept")
 	for i, interrupt := range []func(){crash, g.reboot, powerCut} {
 		name := fmt.Sprint("note", i)
-		g.must(fmt.Sprintf("echo content of %[1]s >%[1]s; meshnode put %[1]s /%[1]s", name))
+		g.must(fmt.Sprintf("echo content of %[1]s >%[1]s; meshnode submit --name %[1]s --file %[1]s -- cat %[1]s", name))
 		interrupt()
 		g.await("meshnode status")
-		g.must("meshnode service status; meshnode cat /"+name+"; meshnode submit --wait -- 'cat /proc/self/cgroup'",
-			"runs +from boot", "content of "+name, inScriptGroup)
+		g.must("meshnode job wait "+name+"; meshnode job logs "+name, "^content of "+name)
+		g.must("meshnode cat /kept | cmp - exceed.py; meshnode submit --wait -- 'cat /proc/self/cgroup'", inScriptGroup)
 	}
 	g.must(guestProfiles, "^usr.bin.meshnode ")
 }
