@@ -15,6 +15,7 @@ import (
 	"github.com/meshnode/meshnode/internal/exec/tenant"
 	"github.com/meshnode/meshnode/internal/net/mesh"
 	"github.com/meshnode/meshnode/internal/net/mesh/nat"
+	"github.com/meshnode/meshnode/internal/sys/cgroup"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -44,9 +45,10 @@ func (n *Node) Checkup(ctx context.Context) []Finding {
 		Sandbox:   n.tenants.Describe(),
 		NoMounts:  n.offer.noMounts,
 		NoImages:  n.offer.noImages,
-		Resources: checkup.Resources{Slots: n.cfg.Slots, Cores: runtime.NumCPU(), Promised: n.cfg.Memory, Memory: machine.Memory(), Group: machine.OwnGroup()},
+		Resources: checkup.Resources{Slots: n.cfg.Slots, Cores: runtime.NumCPU(), Promised: n.cfg.Memory, Memory: machine.Memory(), Group: cgroup.OwnLimits()},
 	}
 	f.NoRankNetwork = n.offer.noRankNetwork
+	f.Cgroups, f.NoCgroups = cgroup.Delegated()
 	f.Layers, f.NoLayers = sandbox.Probe()
 	incomplete := n.askMembers(ctx, &f)
 	if n.tenants != nil && len(f.GPUs) > 0 {

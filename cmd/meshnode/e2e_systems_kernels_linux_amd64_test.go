@@ -25,9 +25,7 @@ type kernelLacks struct{ sandbox, images, mounts, ranks string }
 // TestSystemsRestrictedKernels runs an ordinary user's nodes on each of imitatedKernels. Commands, loopback and
 // ports work wherever a node starts.
 func TestSystemsRestrictedKernels(t *testing.T) {
-	if os.Getenv("MESHNODE_TEST_SYSTEMS") != "1" {
-		needs.NotRun(t, "it starts many meshes; bash .ci/long systems runs it")
-	}
+	needs.Systems(t)
 	if os.Geteuid() != 0 {
 		t.Fatal("the test needs root")
 	}

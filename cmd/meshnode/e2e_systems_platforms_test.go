@@ -64,9 +64,7 @@ type foreignLab struct {
 }
 
 func newForeignLab(t *testing.T) *foreignLab {
-	if os.Getenv("MESHNODE_TEST_SYSTEMS") == "" {
-		needs.NotRun(t, "MESHNODE_TEST_SYSTEMS is not set; bash .ci/long systems sets it")
-	}
+	needs.Systems(t)
 	if runtime.GOARCH != "amd64" || os.Geteuid() != 0 {
 		t.Fatal("the test needs root on amd64")
 	}
