@@ -115,7 +115,7 @@ func refuse(p Program, workers []Worker) (Placement, error) {
 	if !p.First {
 		return Placement{Warnings: []string{text + "; it runs only if the job rebuilds it"}}, nil
 	}
-	hint := "build it for them, here or in the job; if they can emulate its processor, add --require " + archLabel + workers[0].platform().Arch
+	hint := "build it for them, here or in the job; if they can emulate its processor, add --require label=" + archLabel + workers[0].platform().Arch
 	return Placement{}, cause.WithHint(errors.New(text), hint)
 }
 

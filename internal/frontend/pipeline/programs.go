@@ -9,7 +9,7 @@ import (
 	"github.com/meshnode/meshnode/protocol"
 )
 
-// PlacePrograms restricts a job to the nodes that can run its compiled programs, and fails if there are none.
+// PlacePrograms restricts a job to the nodes that can run its compiled programs, and fails if no node can.
 func PlacePrograms(ctx context.Context, node PeerLister, job native.Job, need *protocol.Require, notify func(Notice)) error {
 	programs := native.Find(job)
 	if len(programs) == 0 {

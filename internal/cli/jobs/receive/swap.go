@@ -94,7 +94,10 @@ func (r *Receiver) holdsEdit(dir *byContent) bool {
 	}
 	entries, err := dir.entries()
 	return err != nil || slices.ContainsFunc(entries, func(e localEntry) bool {
-		return !e.info.IsDir() && !r.Applied(e.to) && !e.isAsSent() && !e.isFromEarlierJob(e.info)
+		if e.info.IsDir() || r.Applied(e.to) {
+			return false
+		}
+		return !e.isAsSent() && !e.isFromEarlierJob(e.info)
 	})
 }
 
