@@ -14,8 +14,8 @@ import (
 // As root, tar restores the owners in an archive, and git then refuses the files. A command that stays root must
 // behave as on any other node, so changes of owners wait until one of its processes becomes another user.
 
-// maxPending limits the files whose owners wait. Further changes apply at once.
-const maxPending = 1 << 20
+// maxPendingOwners limits the files whose owners wait. Further changes apply at once.
+const maxPendingOwners = 1 << 20
 
 // unchanged is the ID with which a call leaves a user or a group as it is.
 const unchanged = -1
@@ -65,7 +65,7 @@ func (p pendingOwners) give(t target, to owner) error {
 		return err
 	}
 	next, waits := p[id] // otherwise it is root's
-	if !waits && len(p) >= maxPending {
+	if !waits && len(p) >= maxPendingOwners {
 		return to.give(t)
 	}
 	if to.user != unchanged {

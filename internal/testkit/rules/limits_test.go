@@ -122,6 +122,7 @@ var limitConstants = map[string]string{
 	"Addresses that a node offers for `--host-network`":                     "ranknet.maxCandidates",
 
 	"Unix datagram sockets of a sandboxed task, and one message": "datagram.maxEnds datagram.maxPayload",
+	"Changes of owners that wait for a switch of users":          "sandbox.maxPendingOwners",
 
 	"Replicas of a service":                                  "protocol.MaxReplicas",
 	"Open versions that one update replaces":                 "protocol.MaxReplaced",
