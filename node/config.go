@@ -16,6 +16,7 @@ import (
 	"github.com/meshnode/meshnode/internal/dataflow/shuffle"
 	"github.com/meshnode/meshnode/internal/doctor/machine"
 	"github.com/meshnode/meshnode/internal/exec/released"
+	"github.com/meshnode/meshnode/internal/exec/subprocess"
 	"github.com/meshnode/meshnode/internal/exec/task"
 	"github.com/meshnode/meshnode/internal/net/cluster"
 	"github.com/meshnode/meshnode/internal/net/mesh"
@@ -137,6 +138,12 @@ func (c Config) validate() error {
 }
 
 func (c Config) path(name string) string { return filepath.Join(c.Dir, name) }
+
+// newSubprocesses returns the pool in which the node runs programs.
+func (c Config) newSubprocesses(confined bool) *subprocess.Pool {
+	cgroups, _ := cgroup.Delegated() // Checkup reports the error
+	return subprocess.NewPool(subprocess.Config{Size: c.Slots, Dir: c.path(workersDir), Logger: c.Logger, Confined: confined, Cgroups: cgroups})
+}
 
 // funcIDs maps the names in Funcs to their IDs in the mesh.
 func (c Config) funcIDs() map[string]string {

@@ -64,7 +64,6 @@ import (
 	"github.com/meshnode/meshnode/internal/pool/activity"
 	"github.com/meshnode/meshnode/internal/pool/callhost"
 	"github.com/meshnode/meshnode/internal/pool/mapfunc"
-	"github.com/meshnode/meshnode/internal/sys/cgroup"
 	"github.com/meshnode/meshnode/internal/sys/filetree"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/scheduler"
@@ -290,8 +289,7 @@ func (n *Node) mayWrite(space protocol.Space) error {
 // openJobs creates the job services, and the repair services that depend on them.
 func (n *Node) openJobs() (err error) {
 	c, log := n.cfg, n.cfg.Logger
-	cgroups, _ := cgroup.Delegated() // Checkup reports the error
-	n.children = subprocess.NewPool(subprocess.Config{Size: c.Slots, Dir: c.path(workersDir), Logger: log, Confined: n.tenants != nil, Cgroups: cgroups})
+	n.children = c.newSubprocesses(n.tenants != nil)
 	n.secrets = secret.NewStore(c.path(secretsFile), n.cluster.Key())
 	funcs := map[string]task.Func{}
 	for name, id := range c.funcIDs() {

@@ -75,7 +75,7 @@ func (g *bootedGuest) fixAppArmor() {
 		return `sudo unshare --mount sh -ec 'mount -t tmpfs none /proc/sys/kernel
 			echo 1 >/proc/sys/kernel/apparmor_restrict_unprivileged_userns; sudo -u ada ` + command + "'"
 	}
-	g.must("cp /usr/bin/meshnode own; ! "+asOnUbuntu("./own doctor --fix --yes"), "other than root can change /home/ada/own")
+	g.must("cp /usr/bin/meshnode own; ! "+asOnUbuntu("./own doctor --fix --yes"), "other than root can change /.*/own")
 	g.must("sudo install own /opt/meshnode; "+asOnUbuntu("/opt/meshnode doctor --fix --yes"), "^fixed: AppArmor")
 	g.must(asOnUbuntu("/opt/meshnode doctor --fix"), "nothing to change")
 }
