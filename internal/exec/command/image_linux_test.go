@@ -16,6 +16,7 @@ import (
 
 	"github.com/meshnode/meshnode/internal/exec/attach"
 	"github.com/meshnode/meshnode/internal/exec/sandbox"
+	"github.com/meshnode/meshnode/internal/exec/sandbox/rootfs"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
 	"github.com/meshnode/meshnode/internal/testkit/needs"
@@ -26,7 +27,7 @@ import (
 var imageFiles = sync.OnceValue(func() map[string][]byte {
 	files := map[string][]byte{}
 	var programs []string
-	for _, name := range strings.Fields("sh cat chmod echo head id ls mkdir pwd rm sleep tty") {
+	for _, name := range strings.Fields("sh cat chmod chown echo head id ls mkdir mv pwd rm setpriv sleep stat tty") {
 		programs = append(programs, must(exec.LookPath(name)))
 		files["bin/"+name] = must(os.ReadFile(programs[len(programs)-1]))
 	}
@@ -40,7 +41,7 @@ var imageFiles = sync.OnceValue(func() map[string][]byte {
 // newImage returns an image with those programs. An entry "A -> B" adds a link, "A=TEXT" a file, and "-A"
 // removes one.
 func newImage(t testing.TB, entries ...string) *Image {
-	needs.Tools(t, "ldd")
+	needs.Tools(t, "ldd", "setpriv")
 	root := filepath.Join(t.TempDir(), "a,b:c")
 	local := func(name string) string {
 		must(0, os.MkdirAll(filepath.Dir(filepath.Join(root, name)), 0o755))
@@ -255,7 +256,7 @@ func TestSandboxImageIsRebuilt(t *testing.T) {
 	setup.Image.Env = []string{"A=a"}
 	e := &shellcmd.Command{Files: []shellcmd.File{{Name: "in", Size: 2}}, Places: []shellcmd.Place{{Name: ".", Path: "/srv/proj"}}}
 	cmd := &exec.Cmd{Path: must(setup.Image.FindShell("")), Args: []string{"sh", "-c", "{ pwd; cat in /etc/own; echo $A; } >out 2>&1"}}
-	var layout sandbox.Layout
+	var layout rootfs.Layout
 	var err error
 	cmd.Dir, cmd.Env, layout, err = Rebuild(setup, nil, e, strings.NewReader("i\n"), dir+"/task")
 	must(0, err)

@@ -44,14 +44,8 @@ func FindDriver(getenv func(string) string, usable func(path string) bool) Drive
 		}
 	}
 	for _, dir := range slices.Concat(filepath.SplitList(getenv("LD_LIBRARY_PATH")), libraryDirs) {
-		if filepath.Base(dir) == "stubs" { // the toolkit's, which are only for linking
-			continue
-		}
-		entries, _ := os.ReadDir(dir) // most of them are missing
-		for _, e := range entries {
-			if driverLibrary.MatchString(e.Name()) && !otherLibrary.MatchString(e.Name()) {
-				add(d.Libraries, dir, e.Name())
-			}
+		for _, name := range librariesIn(dir) {
+			add(d.Libraries, dir, name)
 		}
 	}
 	for _, dir := range filepath.SplitList(getenv("PATH")) {
@@ -73,4 +67,35 @@ func isNative(path string) bool {
 	start := make([]byte, len(elf32))
 	_, err = f.Read(start)
 	return err == nil && !strings.HasPrefix(string(start), elf32)
+}
+
+// SearchDirs returns the directories of LD_LIBRARY_PATH that hold the driver. Some clouds provide it only that way.
+// It omits those in which the linker finds the driver anyway, because all libraries of a directory in that variable
+// take precedence over a task's own.
+func SearchDirs(getenv func(string) string) []string {
+	dirs := filepath.SplitList(getenv("LD_LIBRARY_PATH"))
+	return slices.DeleteFunc(dirs, func(dir string) bool { return len(librariesIn(dir)) == 0 || linkerSearches(dir) })
+}
+
+// linkerSearches reports whether a directory has the C library, or a driver that is in the linker's cache.
+func linkerSearches(dir string) bool {
+	if _, err := os.Stat(filepath.Join(dir, "libc.so.6")); err == nil {
+		return true
+	}
+	cache, _ := os.ReadFile("/etc/ld.so.cache") // not every system has one
+	return strings.Contains(string(cache), "\x00"+filepath.Join(dir, "libcuda.so.1")+"\x00")
+}
+
+// librariesIn returns the names of the driver's libraries in a directory.
+func librariesIn(dir string) (names []string) {
+	if !filepath.IsAbs(dir) || filepath.Base(dir) == "stubs" { // the toolkit's stubs are only for linking
+		return nil
+	}
+	entries, _ := os.ReadDir(dir) // most of them are missing
+	for _, e := range entries {
+		if driverLibrary.MatchString(e.Name()) && !otherLibrary.MatchString(e.Name()) {
+			names = append(names, e.Name())
+		}
+	}
+	return names
 }

@@ -39,6 +39,15 @@ type response struct {
 	flags uint32
 }
 
+// addFD is struct seccomp_notif_addfd.
+type addFD struct {
+	id       uint64
+	flags    uint32
+	source   uint32
+	_        uint32
+	newFlags uint32
+}
+
 // call is a system call whose thread is waiting for the supervisor.
 type call struct {
 	notification
@@ -49,13 +58,13 @@ type call struct {
 // int returns an argument of the C type int.
 func (c *call) int(i int) int { return int(int32(c.args[i])) }
 
-// answer ends the call with a result of decide.
-func (c *call) answer(result error) {
+// answer ends the call with a result of decide. The answer is lost if the caller was killed or interrupted.
+func (c *call) answer(result error) (lost bool) {
 	r := response{id: c.id, value: int64(c.value)}
 	switch result {
 	case nil:
 	case errAnswered:
-		return
+		return false
 	case errContinue:
 		r.flags = unix.SECCOMP_USER_NOTIF_FLAG_CONTINUE
 	default:
@@ -63,7 +72,8 @@ func (c *call) answer(result error) {
 		errors.As(result, &errno)
 		r.errno = -int32(errno)
 	}
-	_, _ = c.s.request(unix.SECCOMP_IOCTL_NOTIF_SEND, unsafe.Pointer(&r)) // fails if the caller was killed
+	_, err := c.s.request(unix.SECCOMP_IOCTL_NOTIF_SEND, unsafe.Pointer(&r))
+	return err != nil
 }
 
 // checkWaiting fails if the caller is gone. Its ID may then have been reused, so whatever was
@@ -184,8 +194,8 @@ func (c *call) open(dir int, path string, flags int) target {
 	return target{fd: fd}
 }
 
-// duplicate returns a copy of the descriptor in an argument.
-func (c *call) duplicate(i int) (int, error) {
+// duplicate returns a copy of one of the caller's descriptors.
+func (c *call) duplicate(fd int) (int, error) {
 	process, err := processOf(int(c.thread))
 	if err != nil {
 		return -1, err
@@ -198,5 +208,17 @@ func (c *call) duplicate(i int) (int, error) {
 	if err := c.checkWaiting(); err != nil {
 		return -1, err
 	}
-	return unix.PidfdGetfd(pidfd, c.int(i), 0)
+	return unix.PidfdGetfd(pidfd, fd, 0)
+}
+
+// returnCopy gives the caller a copy of a descriptor as the call's value. Of the flags, only O_CLOEXEC applies.
+func (c *call) returnCopy(fd, flags int) error {
+	add := addFD{id: c.id, source: uint32(fd), newFlags: uint32(flags & unix.O_CLOEXEC)}
+	// SECCOMP_ADDFD_FLAG_SEND would save a step, but it loses the answer if a signal interrupts it.
+	added, err := c.s.request(unix.SECCOMP_IOCTL_NOTIF_ADDFD, unsafe.Pointer(&add))
+	if err != nil {
+		return err
+	}
+	c.value = added
+	return nil
 }

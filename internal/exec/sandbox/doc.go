@@ -1,8 +1,9 @@
 // Package sandbox confines commands on Linux, without root.
 //
 // A node calls [NewSurvey] once, and derives a [Policy] from it for each command. A helper process
-// then opens a [Box] and starts the command in it. A command never has capabilities and cannot gain
-// any, and a seccomp filter refuses the system calls that no layer covers. [Probe] finds the layers
+// then opens a [Box] and starts the command in it. A command cannot gain capabilities. It has none,
+// except that root in an image can manage the other users of its namespace.
+// A seccomp filter refuses the system calls that no layer covers. [Probe] finds the layers
 // that the system offers, of which either of the first two is enough:
 //
 //   - Namespaces. The helper is the first process of a PID namespace, and has a loopback interface of
@@ -21,8 +22,8 @@
 // The helper must be a subreaper whose only descendants are the processes of one Box. It serves only
 // policies of one [Policy.Domain], because its namespaces outlast a command.
 //
-// A [Layout] shows a command's own files at further paths, such as those of its submitter. That needs
-// namespaces. [StartPlaced] does the same for a command that is not confined. With a [Root], the
+// A [rootfs.Layout] shows a command's own files at further paths, such as those of its submitter. That needs
+// namespaces. [StartPlaced] does the same for a command that is not confined. With a [rootfs.Root], the
 // places and the policy's paths are added to a writable copy of an image. A Box also serves such a
 // command if it is not confined, because starting a program for each would take too long.
 //

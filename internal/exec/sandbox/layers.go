@@ -26,8 +26,12 @@ type Layers struct {
 	// Interruptible means that a signal can restart a call that the supervisor has begun to make, as it
 	// can before Linux 5.19.
 	Interruptible bool `cbor:"4,keyasint"`
+	// Users means that the namespaces can have further users than the node's, which is root.
+	Users bool `cbor:"5,keyasint"`
 	// NoNamespaces says why namespaces are not in use, and what would allow them.
 	NoNamespaces string `cbor:"-"`
+	// NoUsers says why root could not map further users.
+	NoUsers string `cbor:"-"`
 }
 
 // String lists the layers.
@@ -48,8 +52,11 @@ func (l Layers) String() string {
 // Gaps describes what the missing layers leave uncovered.
 func (l Layers) Gaps() (gaps []string) {
 	if !l.Namespaces {
-		gaps = append(gaps, "without namespaces, commands have no /tmp, no new terminals and no loopback interface, "+
+		gaps = append(gaps, "without namespaces, commands have no /tmp, no new terminals and no loopback interface of their own, "+
 			"and can see every command line, whether a path exists, and all GPUs if they reserve one ("+l.NoNamespaces+")")
+	}
+	if l.Namespaces && l.NoUsers != "" {
+		gaps = append(gaps, "commands in images cannot switch to further users, because "+l.NoUsers)
 	}
 	if l.Landlock == 0 {
 		gaps = append(gaps, "without Landlock, commands can write to named pipes and devices that --sandbox-read opens")

@@ -16,6 +16,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/meshnode/meshnode/internal/exec/sandbox/pathset"
+	"github.com/meshnode/meshnode/internal/exec/sandbox/rootfs"
 )
 
 // With these variables, tests imitate systems that have an older version of Landlock, or no namespaces.
@@ -33,7 +34,17 @@ var probeOnce = sync.OnceValues(func() (Layers, error) {
 	var noLandlock error
 	l.Landlock, noLandlock = probeLandlock()
 	noSupervisor := probeSupervisor(&l)
-	noNamespaces := probeNamespaces()
+	if l.Supervisor && managesAllFiles() { // a container may lack the IDs
+		err := probeNamespaces(mapUsers)
+		l.Users = err == nil
+		if err != nil {
+			l.NoUsers, _, _ = strings.Cut(err.Error(), "; ") // the remedy is for namespaces
+		}
+	}
+	var noNamespaces error
+	if !l.Users {
+		noNamespaces = probeNamespaces(mapOwnIDs)
+	}
 	if noNamespaces == nil && noSupervisor != nil {
 		noNamespaces = probeFilter(l)
 	}
@@ -88,11 +99,11 @@ func tryLandlock(abi int) error {
 		return err
 	}
 	defer rules.close()
-	return afterSetUp(func() error { return restrictThread(nil, rules) }, func() error { return nil })
+	return afterSetUp(func() error { return restrictThread(nil, rules, 0) }, func() error { return nil })
 }
 
 func probeFilter(l Layers) error {
-	return afterSetUp(func() error { return restrictThread(nil, nil) }, func() error {
+	return afterSetUp(func() error { return restrictThread(nil, nil, 0) }, func() error {
 		listener, err := newFilter(&Policy{Layers: l}, os.Getpid(), unix.Gettid()).install(l)
 		if listener != nil {
 			err = listener.Close()
@@ -141,12 +152,12 @@ func init() {
 		return
 	}
 	err := setUpNamespaces(&Policy{Layers: Layers{Namespaces: true}})
-	var v *view
+	var v *rootfs.View
 	if err == nil {
-		v, err = newView("/dev")
+		v, err = rootfs.NewView("/dev")
 	}
 	if err == nil {
-		err = cmp.Or(v.add(mount{source: "/proc", target: "/proc", flags: unix.MOUNT_ATTR_RDONLY}), v.seal(), v.enter())
+		err = cmp.Or(v.Add(rootfs.Mount{Source: "/proc", Target: "/proc", Flags: unix.MOUNT_ATTR_RDONLY}), v.Seal(), v.Enter())
 	}
 	if err != nil {
 		fmt.Print(err)
@@ -155,12 +166,13 @@ func init() {
 	syscall.Exit(0) // unlike os.Exit, this does not pause under the race detector
 }
 
-func probeNamespaces() error {
+func probeNamespaces(mapIDs func(*syscall.SysProcAttr)) error {
 	if os.Getenv(noNamespacesVar) != "" {
 		return errors.New(noNamespacesVar + " is set")
 	}
 	cmd := &exec.Cmd{Path: "/proc/self/exe", Args: []string{probeName}, Env: []string{}, SysProcAttr: &syscall.SysProcAttr{}}
 	(&Policy{Layers: Layers{Namespaces: true}}).Isolate(cmd.SysProcAttr)
+	mapIDs(cmd.SysProcAttr)
 	out, err := cmd.Output()
 	if err == nil {
 		return nil
@@ -180,8 +192,13 @@ func namespaceRemedy(sysctl func(name string) string) string {
 		return "set user.max_user_namespaces=10000 with sysctl"
 	case sysctl("user/max_net_namespaces") == "0":
 		return "set user.max_net_namespaces=10000 with sysctl"
+	case lacksMountCalls():
+		return "they need Linux 5.12 or later"
 	case len(pathset.Matching("/", ".dockerenv", "run/.containerenv")) > 0:
 		return "start the container with --security-opt seccomp=unconfined, apparmor=unconfined and systempaths=unconfined"
 	}
 	return "they need Linux 5.12 or later, and a service without RestrictNamespaces, ProtectProc and ProtectKernelTunables"
 }
+
+// lacksMountCalls reports whether the kernel is too old to build a root directory. The call changes nothing.
+func lacksMountCalls() bool { return unix.MountSetattr(-1, "", 0, &unix.MountAttr{}) == unix.ENOSYS }

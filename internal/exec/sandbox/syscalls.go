@@ -3,6 +3,8 @@
 package sandbox
 
 import (
+	"math"
+
 	"golang.org/x/sys/unix"
 
 	"github.com/meshnode/meshnode/internal/exec/sandbox/seccomp"
@@ -98,11 +100,17 @@ func newFilter(p *Policy, helper, thread int) filter {
 	f.Always(fail(unix.ENOSYS), absent...)
 	f.Always(fail(unix.EOPNOTSUPP), attributeWrites...)
 	f.socketRules(p)
+	f.sendRules(p)
 	f.Rule(unix.SYS_MKNODAT, allow, setID(denied, 2)...)
 	f.chmodRule(p, unix.SYS_FCHMOD, 1)
 	f.chmodRule(p, unix.SYS_FCHMODAT, 2)
 	f.chmodRule(p, unix.SYS_FCHMODAT2, 2)
 	f.Always(p.supervisedOr(allow), unix.SYS_FCHOWN, unix.SYS_FCHOWNAT)
+	if p.HasUsers() {
+		for number, user := range userCalls {
+			f.Rule(number, notify, when(allow, equals(user, 0)), when(allow, equals(user, math.MaxUint32)))
+		}
+	}
 	f.Always(p.withoutNamespaces(notify), unix.SYS_UTIMENSAT)
 	f.Always(p.withoutNamespaces(fail(unix.ENOSYS)), absentWithoutNamespaces...)
 	f.archRules(p)
@@ -159,31 +167,54 @@ func (f *filter) socketRules(p *Policy) {
 		when(allow, equals(0, unix.AF_UNIX), seccomp.Masked(1, socketTypeMask, unix.SOCK_SEQPACKET)),
 	}
 	f.Rule(unix.SYS_SOCKETPAIR, fail(unix.EACCES), clauses...)
+	if p.hasDatagrams() {
+		clauses = append(clauses, when(notify, equals(0, unix.AF_UNIX), seccomp.Masked(1, socketTypeMask, unix.SOCK_DGRAM)))
+	}
 	for _, family := range []condition{equals(0, unix.AF_INET), equals(0, unix.AF_INET6)} {
 		if !p.noNetwork() {
 			clauses = append(clauses, when(allow, family))
 			continue
 		}
-		// Programs such as Java create TCP sockets just to learn what the system supports, which must not count
-		// as an attempt to use the network. Landlock and the supervisor keep them from connecting.
+		// Landlock keeps these from binding and connecting, except through package loopback.
 		if p.Layers.Landlock >= abiTCP {
 			clauses = append(clauses, when(allow, family, stream, equals(2, 0)), when(allow, family, stream, equals(2, unix.IPPROTO_TCP)))
 		}
 		clauses = append(clauses, when(notify, family)) // the supervisor notes the attempt and refuses it
 	}
-	if !p.noNetwork() { // lists the interfaces; a change would take a capability
-		clauses = append(clauses, when(allow, equals(0, unix.AF_NETLINK), equals(2, unix.NETLINK_ROUTE)))
+	listInterfaces := allow // a change would take a capability
+	if p.noNetwork() {
+		listInterfaces = fail(unix.EOPNOTSUPP) // with EACCES, ZeroMQ aborts when it binds a socket
+		f.Always(notify, unix.SYS_BIND)
 	}
+	if p.HasUsers() { // useradd and su go on only if the kernel seems to have no audit log
+		clauses = append(clauses, when(fail(unix.EPROTONOSUPPORT), equals(0, unix.AF_NETLINK), equals(2, unix.NETLINK_AUDIT)))
+	}
+	clauses = append(clauses, when(listInterfaces, equals(0, unix.AF_NETLINK), equals(2, unix.NETLINK_ROUTE)))
 	if !p.ownNetwork() {
 		f.Always(p.supervisedOr(allow), unix.SYS_LISTEN)
 	}
 	f.Rule(unix.SYS_SOCKET, fail(unix.EACCES), clauses...)
 	f.Always(p.supervisedOr(allow), unix.SYS_CONNECT)
-	if p.noNetwork() { // with this flag, sending connects
-		f.Rule(unix.SYS_SENDTO, allow, when(denied, hasFlags(3, unix.MSG_FASTOPEN)))
-		f.Rule(unix.SYS_SENDMSG, allow, when(denied, hasFlags(2, unix.MSG_FASTOPEN)))
-		f.Rule(unix.SYS_SENDMMSG, allow, when(denied, hasFlags(3, unix.MSG_FASTOPEN)))
+}
+
+// hasDatagrams reports whether the supervisor provides the sockets of package datagram.
+func (p *Policy) hasDatagrams() bool { return p.Datagrams && p.Layers.Supervisor }
+
+func (f *filter) sendRules(p *Policy) {
+	if !p.noNetwork() && !p.hasDatagrams() {
+		return
 	}
+	addressed := allow
+	if p.hasDatagrams() {
+		addressed = notify
+	}
+	fastOpen := allow // with this flag, sending connects
+	if p.noNetwork() {
+		fastOpen = denied
+	}
+	f.Rule(unix.SYS_SENDTO, addressed, when(fastOpen, hasFlags(3, unix.MSG_FASTOPEN)), when(allow, equals(5, 0)))
+	f.Rule(unix.SYS_SENDMSG, addressed, when(fastOpen, hasFlags(2, unix.MSG_FASTOPEN)))
+	f.Rule(unix.SYS_SENDMMSG, allow, when(fastOpen, hasFlags(3, unix.MSG_FASTOPEN)))
 }
 
 // setID selects the calls whose mode argument has the setuid or setgid bit. Such a program would run as the
@@ -199,6 +230,7 @@ func (f *filter) chmodRule(p *Policy, number uint32, mode int) {
 // openClauses decide a call that opens a file. Its mode follows its flags.
 func (p *Policy) openClauses(flags int) []clause {
 	clauses := append(setID(denied, flags+1, hasFlags(flags, unix.O_CREAT)), setID(denied, flags+1, hasFlags(flags, unix.O_TMPFILE))...)
+	clauses = append(clauses, p.gpuOpenClauses(flags)...)
 	// These are the flags with which shm_open, sem_open and mkstemp open files. Other opens are too frequent to
 	// supervise.
 	shared := p.withoutNamespaces(notify)

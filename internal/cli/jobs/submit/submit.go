@@ -82,7 +82,7 @@ func (o *Request) Run(ctx context.Context, home config.Home, c *localapi.Client,
 	if err := pipeline.PlacePrograms(ctx, c, nativeJob(&o.Spec), &o.Spec.Require, notice.Printer(stderr)); err != nil {
 		return err
 	}
-	python, err := pythonenv.Prepare(ctx, home, envplan.Plan{Source: o.PythonEnv}, stderr)
+	python, err := pythonenv.Prepare(ctx, home, envplan.Plan{Source: o.PythonEnv, Require: o.Spec.Require}, stderr)
 	if err != nil {
 		return err
 	}
