@@ -118,7 +118,7 @@ func (l *foreignLab) addDebian(name, suite, arch string) {
 	root := filepath.Join(cmp.Or(os.Getenv(foreignRootsVar), l.dir), suite+"-"+arch)
 	if _, err := os.Stat(root); err != nil {
 		outputOf(t, l.dir, "mmdebstrap", "--variant=extract", "--arch="+arch,
-			"--include=bash,dash,coreutils,tar,sed,grep,findutils,libstdc++6,libc-bin", suite, root, "http://deb.debian.org/debian")
+			"--include=bash,dash,coreutils,tar,sed,grep,findutils,libstdc++6,libc-bin", suite, root)
 	}
 	outputOf(t, root, "sh", "-ec", "mkdir -p binfmt proc dev tmp node; touch usr/bin/meshnode")
 	bin := l.bin

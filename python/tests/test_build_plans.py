@@ -5,7 +5,10 @@ from __future__ import annotations
 import contextlib
 import io
 import itertools
+import json
 import os
+import subprocess
+import sys
 import tempfile
 import unittest
 from pathlib import Path
@@ -16,8 +19,10 @@ from fake_packages import build_wheel, install
 from packaging.markers import Marker
 
 from meshnode import MeshError
-from meshnode._caller import builds, conda_builds, worker_platforms
-from meshnode._packages import distributions, markers, wheel_tags
+from meshnode._caller import builds, conda_builds, indexes, uv_builds, worker_platforms
+from meshnode._client import connection
+from meshnode._jobs import command_submit, environment, program
+from meshnode._packages import distributions, markers, package_source, wheel_tags
 from meshnode._packages.interpreters import VERSION
 
 MAC = wheel_tags.current()._replace(system="macOS", release=(14, 0), arch="arm64")
@@ -60,7 +65,7 @@ class TestFromMac(unittest.TestCase):
     def plan(self, *peers: dict[str, Any], **require: Any) -> builds.Build:
         installed = distributions.read_all([str(self.site)])
         needs = builds.Needs(installed, None, lambda: distributions.read_requirements(f"{self.home}/locked.txt"))
-        return builds.plan(needs, worker_platforms.among(list(peers), require))
+        return builds.plan(needs._replace(listing=f"{self.home}/listing"), worker_platforms.among(list(peers), require))
 
     def test_which_workers_get_a_build(self) -> None:
         mac, server = peer("mac", "arm64", "macOS-14.5"), peer("server", "amd64", gpus=[{"memory": 8}])
@@ -102,6 +107,104 @@ class TestFromMac(unittest.TestCase):
         self.assertRegex(self.printed.getvalue(), named)
         with self.assertRaisesRegex(MeshError, f"{named}.*Python {VERSION}: .*add a worker"):
             self.plan(peer("board", "arm64", pythons="")).check()
+
+    def test_only_a_dependency_of_this_platform_without_a_build_is_dropped(self) -> None:
+        lines = ["core; sys_platform == 'darwin'", "cocoa; sys_platform == 'darwin'", "ffi; os_name == 'nt'"]
+        install(self.site, "app", requires=lines)
+        for name in ("cocoa", "ffi"):
+            install(self.site, name, tag=FOR_MAC)
+        build = self.plan(peer("server", "amd64"))
+        build.warn()
+        self.assertEqual((list(build.packages), build.dropped), (["core"], {"cocoa"}))
+        self.assertRegex(self.printed.getvalue(), r"(?s)not sent.*\(cocoa\).*\n  ffi 1.0: ")
+
+    def test_no_other_version_replaces_a_dropped_package(self) -> None:
+        for dropped, problem in ({"core": "1.0", "absent": "1.0"}, ""), ({"core": "2.0"}, "it has core 1.0"):
+            command = [sys.executable, "-c", command_submit._probe([], dropped, None), "own"]
+            answer = json.loads(subprocess.check_output(command, cwd=self.site))
+            self.assertEqual(answer["problem"].partition(":")[0], problem)
+
+    def test_a_python_job_runs_only_its_builds(self) -> None:
+        workers = worker_platforms.among([peer("server", "amd64")], {})
+        with contextlib.ExitStack() as stack:
+            stack.enter_context(mock.patch.object(sys, "path", [*sys.path, str(self.site)]))
+            stack.enter_context(mock.patch("meshnode._packages.modules.sites", return_value=[str(self.site)]))
+            stack.enter_context(mock.patch.object(worker_platforms, "capable", return_value=workers))
+            stack.enter_context(mock.patch("meshnode._jobs.archives.store_interpreter", return_value=None))
+            stack.enter_context(mock.patch("meshnode._jobs.archives.Archiver")).return_value.store_all = lambda _: {}
+            shipped = program.ship_plain(
+                0, "entry", str(self.home), env=package_source.CALLER, packages=["core"], variables={}, require={}
+            )
+            captured = environment.capture(["core"], package_source.Source(), self.plan(peer("server", "amd64")))
+        assert shipped is not None
+        self.assertEqual(shipped.restrict({"labels": ["big"]}), {"labels": ["arch=amd64", "big", "os=linux"]})
+        os.environ["MESHNODE_DIR"] = str(self.home)
+        with self.assertRaisesRegex(SystemExit, "its own core"):
+            environment.Provider(captured, sys.exit, str(self.home))._ask(
+                "package_warning", "core", "2.0", "its own core"
+            )
+
+    def test_an_interpreter_alone_excludes_no_worker(self) -> None:
+        install(self.site, "core")
+        self.plan(peer("bare", "amd64", pythons="")).check()
+        self.assertIn(f"Python {VERSION}: ", self.printed.getvalue())
+        with mock.patch.object(builds, "interpreter", return_value="python"):
+            build = self.plan(peer("bare", "amd64", pythons=""))
+        self.assertEqual((build.interpreter, build.required_labels()), ("python", ()))
+
+    def test_a_worker_that_may_run_the_job_prevents_a_refusal(self) -> None:
+        unreported = {"state": "away", "kinds": None, "memory": 0}
+        others = [
+            peer("asleep", "arm64", "macOS-14.5", **unreported),
+            peer("never seen", "", platform=None, capabilities=None, **unreported),
+            peer("wrapper", "arm64", pythons="unknown"),
+            peer("alpine", "arm64", "musl", f"3.8+{VERSION}"),
+        ]
+        for number, other in enumerate(others):
+            with self.subTest(other["name"]):
+                self.plan(peer(f"board{number}", "arm64", pythons=""), other, memory=1).check()
+                self.assertEqual(self.printed.getvalue().count("is incomplete"), number + 1)
+
+    def test_starting_members_and_other_regions_count(self) -> None:
+        server, mac = peer("server", "amd64"), peer("mac", "arm64", "macOS-14.5")
+        cases: list[tuple[list[Any], bool]] = [
+            ([[server, {**mac, "kinds": None}], [server, mac]], True),
+            ([[server], {"peers": [server, mac], "silent": None}], True),
+            ([[server], {"peers": [server], "silent": ["far"]}], False),
+        ]
+        for answers, ready in cases:
+            with mock.patch.object(connection, "ask", side_effect=answers):
+                self.assertEqual([w.ready for w in worker_platforms.capable({}) if w.is_like_this_machine()], [ready])
+
+    def test_an_index_of_pip_alone_stops_the_uv_in_path(self) -> None:
+        (self.home / "pip.conf").write_text("[global]\nextra-index-url =\n  http://127.0.0.1:1/simple\n")
+        os.environ["PIP_CONFIG_FILE"] = f"{self.home}/pip.conf"
+        self.assertFalse(indexes.only_pip_knows("core"))
+        (self.home / "uv.toml").write_text("offline = true\n")
+        with mock.patch.multiple(uv_builds, _own_program=lambda: None, program=lambda: "uv"):
+            self.assertIn("core 1.0: pip has an index", self.plan(peer("server", "amd64")).explain())
+
+    def test_a_listing_decides_the_index_and_the_versions(self) -> None:
+        private = self.home / "index" / "core"
+        private.mkdir(parents=True)
+        build_wheel(private, "core", tag=FOR_AMD, requires=["driver"])
+        for version in ("5.0", "6.0"):
+            build_wheel(private, "driver", version)
+        (private / "index.html").write_text("".join(f'<a href="{p.name}"></a>' for p in private.glob("core*.whl")))
+        (self.home / "uv.toml").write_text("offline = true\n")
+        entry = '[[package]]\nname = "{}"\nversion = "{}"\nsource = {{ registry = "{}" }}\n'
+        lock = entry.format("core", "1.0", private.parent.as_uri()) + entry.format("driver", "5.0", "index/core")
+        for listing, driver in (lock, "driver 5.0"), ("--no-index\n-f index/core\ncore\n", "driver 6.0"):
+            (self.home / "listing").write_text(listing)
+            build = self.plan(peer("server", "amd64"))
+            self.assertEqual((list(map(str, build.packages.values())), build.problems), (["core 1.0", driver], []))
+
+    def test_conda_variants_are_kept(self) -> None:
+        (self.home / "conda-meta").mkdir()
+        specs = ["a=*=*mkl", "forge::b[build=*mkl]", "c 3.9.* *mkl", "exact=3.9=1_mkl", "replaced=*=*blis", "plain=3.*"]
+        (self.home / "conda-meta" / "history").write_text(f"# update specs: {specs}\n")
+        own = {name: {"build": "1_mkl"} for name in ("a", "b", "c", "exact", "replaced", "plain")}
+        self.assertEqual(conda_builds._variants(str(self.home), own), dict.fromkeys("abc", "=*mkl"))
 
 
 class TestMarkers(unittest.TestCase):

@@ -14,8 +14,8 @@ import (
 	"github.com/meshnode/meshnode/internal/exec/envspec"
 )
 
-// pythonsLabel starts the label with the minor versions in PATH, such as 3.9,3.12. The Python module
-// worker_platforms reads it.
+// pythonsLabel starts the label with the minor versions in PATH, such as 3.9+3.12. It ends with "unknown" if
+// the name of an interpreter does not tell its version. The Python module worker_platforms reads it.
 const pythonsLabel = "meshnode/pythons="
 
 const (
@@ -28,7 +28,7 @@ var releasePattern = regexp.MustCompile(`\d+\.\d+`)
 
 // Labels returns the automatic labels that describe this machine's Pythons and, if it is known, its C library.
 func Labels() []string {
-	labels := []string{pythonsLabel + strings.Join(pythons(), ",")}
+	labels := []string{pythonsLabel + strings.Join(pythons(), "+")}
 	if name := libc(); name != "" {
 		labels = append(labels, envspec.LibcLabel+name)
 	}
@@ -48,6 +48,11 @@ func pythons() (versions []string) {
 		version := "3." + strconv.Itoa(minor)
 		if _, err := exec.LookPath("python" + version); err == nil || linked["python"+version] {
 			versions = append(versions, version)
+		}
+	}
+	for name := range linked {
+		if !releasePattern.MatchString(name) {
+			return append(versions, "unknown")
 		}
 	}
 	return versions

@@ -30,6 +30,7 @@ class Needs(NamedTuple):
     installed: Mapping[str, Distribution]
     python: Offer | None  # this program's interpreter, if it can travel; see Offer.prefix
     declared: Callable[[], Sequence[Requirement]] = list  # returns the project's requirements on all platforms
+    listing: str = ""  # see indexes
 
 
 class Build:
@@ -39,10 +40,25 @@ class Build:
         self.workers = workers
         self.platform = min((worker.platform for worker in workers), default=wheel_tags.current())  # the oldest
         self.packages: dict[str, Distribution] = {}
-        self.dropped: set[str] = set()  # the distributions that only other platforms need
+        self.dropped: set[str] = set()  # the distributions without a build that only this machine's platform needs
         self.interpreter = ""  # the directory of a Python
         self.conda = ""  # or of a whole conda environment
         self.problems: list[str] = []  # what the workers cannot get, with the ways out
+        self.lacks_packages = False  # a problem concerns more than the interpreter
+
+    def labels(self) -> tuple[str, ...]:
+        """Returns the labels of the workers' platform."""
+        return next((worker.labels for worker in self.workers if worker.labels), ())
+
+    def required_labels(self) -> tuple[str, ...]:
+        """Returns the labels that a job must require. Other nodes can replace an interpreter with their own."""
+        return self.labels() if self.packages or self.dropped or self.conda else ()
+
+    def is_unusable(self) -> bool:
+        """Reports whether packages are missing of which no worker can have its own copy."""
+        # A machine like this one may have this very Python, outside its PATH.
+        bare = (w.lacks_python and not w.has_unknown_python and not w.is_like_this_machine() for w in self.workers)
+        return self.lacks_packages and all(bare)
 
     def apply(self, installed: Mapping[str, Distribution]) -> dict[str, Distribution]:
         """Returns the distributions to send."""
@@ -60,13 +76,16 @@ class Build:
 
     def check(self) -> None:
         """Is like warn, but raises MeshError unless a worker may have its own copy of the missing parts."""
-        # A machine like this one may have this very Python, outside its PATH.
-        if self.problems and all(w.lacks_python and not w.is_like_this_machine() for w in self.workers):
+        if self.is_unusable():
             raise MeshError(self.explain())
         self.warn()
 
     def warn(self) -> None:
         """Names what the workers cannot get."""
+        if self.dropped:
+            names = first_few(sorted(self.dropped))
+            text = f"warning: dependencies of your platform are not sent, for lack of a build for {self.platform}"
+            report_once((text, names), f"{text} ({names})")
         if self.problems:
             report_once(self.explain(), f"warning: {self.explain()}")
 
@@ -80,7 +99,10 @@ def for_mesh(needs: Needs, require: Mapping[str, Any]) -> Build:
     """Is like plan for the workers that meet a requirement."""
     if "MESHNODE_INSIDE" in os.environ:  # a worker passes on what it has, and downloads nothing
         return Build()
-    return plan(needs, worker_platforms.capable(require))
+    build = plan(needs, worker_platforms.capable(require))
+    if build.conda:
+        conda_builds.warn_about_gpus(require)
+    return build
 
 
 def plan(needs: Needs, workers: Sequence[Worker]) -> Build:
@@ -112,10 +134,15 @@ def is_portable(distribution: Distribution) -> bool:
 
 def _choose(workers: Sequence[Worker], runs_own: Callable[[Worker], bool], fill: Callable[[Build], None]) -> Build:
     """Returns the first build that is complete, or else the one with the fewest problems."""
-    incomplete = []
+    incomplete: list[Build] = []
+
+    def best() -> Build:
+        return min(incomplete, key=lambda build: (build.is_unusable(), len(build.problems)), default=Build())
+
     for ready in (True, False):
         considered = [worker for worker in workers if worker.ready == ready]
         if any(map(runs_own, considered)):
+            best().warn()  # the job may have to wait for a worker that is away
             return Build()
         for group in _groups(considered):
             build = Build(group)
@@ -123,7 +150,7 @@ def _choose(workers: Sequence[Worker], runs_own: Callable[[Worker], bool], fill:
             if not build.problems:
                 return build
             incomplete.append(build)
-    return min(incomplete, key=lambda build: len(build.problems), default=Build())
+    return best()
 
 
 def _groups(workers: Sequence[Worker]) -> list[list[Worker]]:
@@ -146,13 +173,13 @@ def _add_packages(build: Build, needs: Needs) -> None:
 
     failures: dict[str, list[str]] = {}  # the distributions, by reason
     for wanted in sorted(_unusable(needs, platform)):
-        if wanted.name in unneeded:
-            build.dropped.add(wanted.name)
-            continue
         try:
-            build.packages[wanted.name] = uv_builds.wheel(wanted, platform)
+            build.packages[wanted.name] = uv_builds.wheel(wanted, platform, needs.listing)
         except UnavailableError as e:
-            failures.setdefault(str(e), []).append(str(wanted))
+            if wanted.name in unneeded:  # the program may still import it, so a build was worth trying
+                build.dropped.add(wanted.name)
+            else:
+                failures.setdefault(str(e), []).append(str(wanted))
     for reason, names in failures.items():
         remedy = "Remove it, choose a version with a wheel for that platform, or install it on the node"
         build.problems.append(f"{first_few(names)}: {reason}. {remedy}.")
@@ -161,9 +188,10 @@ def _add_packages(build: Build, needs: Needs) -> None:
     further = [(name, line) for own in kept for name, line in own if markers.selects(line, platform)]
     further += [requirement for d in build.packages.values() for requirement in distributions.requirements(d.info)]
     try:
-        build.packages.update(uv_builds.dependencies(further, platform, needs.installed, declared))
+        build.packages.update(uv_builds.dependencies(further, platform, needs.installed, declared, needs.listing))
     except UnavailableError as e:
         build.problems.append(f"The dependencies on that platform: {e}. Install them on the node.")
+    build.lacks_packages = bool(build.problems)
 
 
 def _add_python(build: Build, own: Offer | None) -> None:
@@ -183,6 +211,7 @@ def _add_conda(build: Build, prefix: str) -> None:
     try:
         build.conda = conda_builds.environment(prefix, build.platform)
     except UnavailableError as e:
+        build.lacks_packages = True
         build.problems.append(f"{prefix}: {e}. It needs micromamba, and versions that exist for that platform.")
 
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import collections
+import fnmatch
 import json
 import os
 import re
@@ -23,6 +24,9 @@ PREFIX = "conda"
 # Programs import the packages that depend on one of these, so those always keep their versions.
 _LANGUAGES = {"python", "r-base"}
 
+# The name and the build in NAME=VERSION=BUILD, NAME VERSION BUILD and NAME[build=BUILD].
+_VARIANT = re.compile(r"""['":]([\w.-]+)(?:[= ]+[\w.*]+[= ]|[=\w.*]*\[[^]]*build=['"]?)([\w.*]+)""")
+
 _Records = Mapping[str, Mapping[str, Any]]
 
 
@@ -42,9 +46,10 @@ def environment(prefix: str, worker: Platform) -> str:
         raise UnavailableError("micromamba, which could create it for that platform, is not in PATH")
     own = _records(prefix)
     requested, channels = _requested(prefix, own), _channels(own)
+    variants = _variants(prefix, own)
 
     def exact(names: Iterable[str]) -> list[str]:
-        return [f"{name}=={own[name]['version']}" for name in sorted(names)]
+        return [f"{name}=={own[name]['version']}{variants.get(name, '')}" for name in sorted(names)]
 
     def fill(directory: str, final: str) -> None:
         arguments = [*channels, *exact(requested - {"python"})]
@@ -66,6 +71,14 @@ def environment(prefix: str, worker: Platform) -> str:
     return built
 
 
+def warn_about_gpus(require: Mapping[str, Any]) -> None:
+    """Warns if a job needs GPUs, because micromamba chooses builds by the driver of this machine."""
+    needs_gpus = require.get("milli_gpus") or require.get("gpu_memory")
+    if needs_gpus and "CONDA_OVERRIDE_CUDA" not in os.environ:
+        text = "warning: the workers' conda packages may lack GPU support"
+        report_once(text, f"{text}: set CONDA_OVERRIDE_CUDA to their version of CUDA")
+
+
 def _records(prefix: str) -> _Records:
     return {name: interpreters.conda_record(path) for name, path in interpreters.conda_records(prefix).items()}
 
@@ -76,11 +89,23 @@ def _dependencies(record: Mapping[str, Any]) -> list[str]:
 
 def _requested(prefix: str, own: _Records) -> set[str]:
     """Returns the packages that the user has asked for, and those that no other package needs."""
-    history = distributions.read_text(prefix, "conda-meta/history") or ""
-    specs = " ".join(re.findall(r"(?m)^# (?:update|install|create) specs:(.*)", history))
-    asked = re.findall(r"""['"](?:[^'"]*::)?([\w.-]+)""", specs)
+    asked = re.findall(r"""['"](?:[^'"]*::)?([\w.-]+)""", _specs(prefix))
     needed = {name for record in own.values() for name in _dependencies(record)}
     return {name for name in own if name in asked or name not in needed}
+
+
+def _variants(prefix: str, own: _Records) -> dict[str, str]:
+    """Returns the patterns by which the user has chosen builds, such as =*mkl. An exact build has one platform."""
+    variants = {}
+    for name, pattern in _VARIANT.findall(_specs(prefix)):
+        if name in own and "*" in pattern and fnmatch.fnmatchcase(own[name]["build"], pattern):
+            variants[name] = f"={pattern}"
+    return variants
+
+
+def _specs(prefix: str) -> str:
+    history = distributions.read_text(prefix, "conda-meta/history") or ""
+    return " ".join(re.findall(r"(?m)^# (?:update|install|create) specs:(.*)", history))
 
 
 def _channels(own: _Records) -> list[str]:

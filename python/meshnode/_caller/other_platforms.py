@@ -50,8 +50,9 @@ class Supplier:
         build = builds.Build() if here else builds.for_mesh(needs, require)
         build.warn()
         if built := build.offer():
-            files = self._built[build.platform] = build.installation().read()
-            return built, transfer.keep(files)
+            if build.platform not in self._built:
+                self._built[build.platform] = build.installation().read()
+            return built, transfer.keep(self._built[build.platform])
         return offer, transfer.keep(interpreters.alone()) if offer else None
 
     def leave_out(self, session: Session, node: str, reason: str) -> bool:

@@ -16,7 +16,7 @@ from .._packages.interpreters import VERSION
 from .._packages.markers import Requirement
 from .._packages.wheel_tags import Platform
 from .._system.output import first_few, report
-from . import downloads
+from . import downloads, indexes
 from .downloads import UnavailableError
 
 # The minor versions of glibc that uv can select wheels for.
@@ -25,12 +25,16 @@ _GLIBC = (17, 28, *range(31, 41))
 
 def program() -> str | None:
     """Returns the path of the uv that is installed next to this program, or else of the one in PATH."""
+    return _own_program() or shutil.which("uv")
+
+
+def _own_program() -> str | None:
     # A worker would fetch its program's copy of the package, which lacks the binary.
     spec = None if "MESHNODE_INSIDE" in os.environ else importlib.util.find_spec("uv")
     if spec is not None and "site-packages" in (spec.origin or ""):
         with contextlib.suppress(FileNotFoundError):
             return str(importlib.import_module("uv").find_uv_bin())
-    return shutil.which("uv")
+    return None
 
 
 def available() -> bool:
@@ -38,12 +42,15 @@ def available() -> bool:
     return "MESHNODE_INSIDE" not in os.environ and program() is not None
 
 
-def wheel(wanted: Distribution, worker: Platform) -> Distribution:
-    """Returns the worker's build of a distribution."""
+def wheel(wanted: Distribution, worker: Platform, listing: str = "") -> Distribution:
+    """Returns the worker's build of a distribution. See indexes for listing."""
     if distributions.read_text(wanted.info, "direct_url.json") is not None:
         # An index may have an unrelated package of the same name.
         raise UnavailableError("it was not installed from a package index")
-    found = _install(str(wanted), worker, ["--no-deps", "--", f"{wanted.name}=={wanted.version}"], [])
+    sources = indexes.options(listing or indexes.own_lock(), [wanted.name])
+    if not sources:
+        _check_index(wanted.name, [wanted])
+    found = _install(str(wanted), worker, ["--no-deps", "--", f"{wanted.name}=={wanted.version}"], sources)
     if wanted.name not in found:
         raise UnavailableError("uv installed no build of it")
     return found[wanted.name]
@@ -54,20 +61,36 @@ def dependencies(
     worker: Platform,
     installed: Mapping[str, Distribution],
     declared: Iterable[Requirement] = (),
+    listing: str = "",
 ) -> dict[str, Distribution]:
     """Returns what requirements add to the installed distributions on a worker, at the declared versions if any."""
     missing = {line: name for name, line in required if name not in installed and markers.applies(line, worker)}
     if not missing:
         return {}
+    listing = listing or indexes.own_lock()
+    names = sorted(set(missing.values()))
+    sources = indexes.options(listing, names)
+    if not sources:
+        for name in names:
+            _check_index(name, installed.values())
+
     pins = [f"{d.name}=={d.version}" for d in installed.values() if d.kind == WHEEL]
     pins += [line for name, line in declared if name not in installed]
-    found = _install(first_few(sorted(set(missing.values()))), worker, ["--", *sorted(missing)], sorted(pins))
+    pins += [f"{name}=={v}" for name, v in indexes.locked_versions(listing).items() if name not in installed]
+    found = _install(first_few(names), worker, ["--", *sorted(missing)], [*sources, *sorted(pins)])
     return {name: d for name, d in found.items() if name not in installed}
+
+
+def _check_index(name: str, related: Iterable[Distribution]) -> None:
+    """Refuses a name that may be private. A user who installs uv in the environment has chosen its index."""
+    by_pip = any((distributions.read_text(d.info, "INSTALLER") or "").strip() == "pip" for d in related)
+    if by_pip and available() and not _own_program() and indexes.only_pip_knows(name):
+        raise UnavailableError("pip has an index that uv lacks (name it in UV_DEFAULT_INDEX or UV_FIND_LINKS)")
 
 
 def locked(project: str) -> list[Requirement]:
     """Returns the requirements in a project's uv.lock, for all platforms."""
-    if not available() or not os.path.exists(os.path.join(project, "uv.lock")):
+    if not available() or not os.path.exists(os.path.join(project, indexes.LOCK)):
         return []
     export = ["export", "--project", project, "--frozen", "--offline", "--no-dev", "--no-hashes"]
     try:

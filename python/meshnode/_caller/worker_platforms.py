@@ -32,9 +32,10 @@ class Worker(NamedTuple):
     name: str
     labels: tuple[str, ...]  # os and arch
     platform: Platform  # that this program's version of Python has there
-    lacks_python: bool  # its PATH is known not to have that version
+    lacks_python: bool  # its PATH has no file that is named for that version
     slots: int
     ready: bool  # it takes tasks now
+    has_unknown_python: bool = False  # its PATH has one whose name does not tell its version
 
     def is_like_this_machine(self) -> bool:
         here = wheel_tags.current()
@@ -42,17 +43,27 @@ class Worker(NamedTuple):
 
 
 def capable(require: Mapping[str, Any]) -> list[Worker]:
-    """Returns the workers that meet the JSON object of a protocol.Require, including those that are offline."""
+    """Returns the workers that may meet the JSON object of a protocol.Require, including those that are offline."""
     deadline = time.monotonic() + _REPORT_WAIT
     while peers := connection.ask(api.directory(), "/v1/peers"):
-        if workers := among(peers, require):
+        workers = among(peers, require)
+        if any(worker.ready and worker.is_like_this_machine() for worker in workers):
             return workers
         starting = any(peer["state"] == "alive" and peer["slots"] and not peer["kinds"] for peer in peers)
         if not starting or time.monotonic() > deadline:
-            everywhere = connection.ask(api.directory(), "/v1/regions/peers")  # it waits for other regions
-            return among(everywhere["peers"], require) if everywhere else []
+            return _in_all_regions(require) or workers
         time.sleep(_REPORT_POLL)
     return []  # each worker then decides for itself
+
+
+def _in_all_regions(require: Mapping[str, Any]) -> list[Worker]:
+    """A region that does not answer counts as an offline worker like this machine."""
+    answer = connection.ask(api.directory(), "/v1/regions/peers")
+    if not answer:
+        return []
+    here = wheel_tags.current()
+    silent = [Worker(name, (), here, lacks_python=False, slots=0, ready=False) for name in answer["silent"] or ()]
+    return [*among(answer["peers"], require), *silent]
 
 
 def among(peers: list[dict[str, Any]], require: Mapping[str, Any]) -> list[Worker]:
@@ -62,10 +73,14 @@ def among(peers: list[dict[str, Any]], require: Mapping[str, Any]) -> list[Worke
 
 
 def _meets(peer: Mapping[str, Any], require: Mapping[str, Any]) -> bool:
-    if "exec" not in (peer["kinds"] or ()):
+    """Whatever is unknown of a member counts as met. A restarted node knows no kinds or memory of offline ones."""
+    reported = peer["kinds"] or peer["self"]
+    if reported and "exec" not in (peer["kinds"] or ()):
         return False
     if require.get("nodes") and {peer["name"], peer["id"]}.isdisjoint(require["nodes"]):
         return False
+    if not reported and not peer.get("platform"):
+        return True
     labels = {label for field in ("labels", "platform", "capabilities") for label in peer.get(field) or ()}
     if not labels.issuperset(require.get("labels") or ()):
         return False
@@ -78,6 +93,8 @@ def _meets(peer: Mapping[str, Any], require: Mapping[str, Any]) -> bool:
     gpus = [gpu for gpu in peer.get("gpus") or () if gpu["memory"] >= gpu_memory]
     if len(gpus) * 1000 < require.get("milli_gpus", 0) or (gpu_memory and not gpus):
         return False
+    if not reported:
+        return True
     return bool(peer["slots"] >= require.get("cores", 0) and peer["memory"] >= require.get("memory", 0))
 
 
@@ -85,9 +102,10 @@ def _describe(peer: Mapping[str, Any], in_image: bool) -> Worker:
     labels = tuple(peer.get("platform") or ())
     installed = () if in_image else peer.get("capabilities") or ()
     values = dict(label.split("=", 1) for label in (*labels, *installed) if "=" in label)
-    lacks_python = not peer["self"] and VERSION not in values.get(_PYTHONS, VERSION).split(",")
-    ready = peer["state"] == "alive" and not peer.get("draining") and not peer.get("paused")
-    return Worker(peer["name"], labels, _platform(values), lacks_python, peer["slots"], ready)
+    pythons = values.get(_PYTHONS, VERSION).split("+")
+    lacks_python = not peer["self"] and VERSION not in pythons
+    ready = peer["state"] == "alive" and bool(peer["kinds"]) and not peer.get("draining") and not peer.get("paused")
+    return Worker(peer["name"], labels, _platform(values), lacks_python, peer["slots"], ready, "unknown" in pythons)
 
 
 def _platform(values: Mapping[str, str]) -> Platform:

@@ -8,7 +8,7 @@ from __future__ import annotations
 import json
 from pathlib import Path
 
-from .._caller import builds, worker_platforms
+from .._caller import builds, conda_builds, worker_platforms
 from .._client import api
 from ..errors import MeshError
 
@@ -20,5 +20,7 @@ def main(directory: Path, argument: str) -> None:
         build = builds.plan_conda(request["conda"], worker_platforms.capable(request["require"]))
     if build.problems:
         raise MeshError(build.explain())
-    fields = {"root": build.conda or request["conda"], "platform": build.workers[0].labels if build.conda else []}
+    if build.conda:
+        conda_builds.warn_about_gpus(request["require"])
+    fields = {"root": build.conda or request["conda"], "platform": build.required_labels()}
     (directory / "report").write_text(json.dumps(fields))

@@ -12,11 +12,14 @@ import types
 from typing import Any
 
 
-def main(wheel_tags_source: str, submitter: list[Any], sent: list[Any], compiled: list[Any]) -> None:
+def main(
+    wheel_tags_source: str, submitter: list[Any], sent: list[Any], compiled: list[Any], dropped: dict[str, str]
+) -> None:
     """Prints the answer.
 
     submitter is the submitter's Platform, and sent the oldest one that can run the job's interpreter.
     compiled has the name, version and tags of each distribution that needs a certain platform.
+    dropped has the versions of those that were not sent, of which a task would import the node's copy.
     """
     wheel_tags = sys.modules["wheel_tags"] = types.ModuleType("wheel_tags")
     exec(wheel_tags_source, vars(wheel_tags))
@@ -34,6 +37,9 @@ def main(wheel_tags_source: str, submitter: list[Any], sent: list[Any], compiled
             why = f"it is built for {tags[0]}, and the node runs {here}"
             remedy = f"install that version there for {sys.executable}"
             problems.append(f"{name} {version} cannot be copied, because {why}: {remedy}")
+    for name, version in dropped.items():
+        if (own := _own_version(name)) not in ("", version):
+            problems.append(f"it has {name} {own}: remove that, or install {version} there for {sys.executable}")
 
     answer = {
         "problem": next(iter(problems), ""),

@@ -13,7 +13,7 @@ import sys
 from collections.abc import Container, Mapping
 from pathlib import Path
 
-from .._caller import builds, uv_builds
+from .._caller import builds, indexes, uv_builds
 from .._client import api
 from .._packages import distributions, environments, interpreters, modules, wheel_tags
 from .._packages.distributions import EDITABLE, WHEEL, Distribution
@@ -41,11 +41,13 @@ def main(directory: Path, argument: str) -> None:
     in_conda = bool(own and own.prefix)
 
     declared = functools.partial(_declared, listed, request["lock"])
+    lock = os.path.join(request["lock"], indexes.LOCK) if request["lock"] else ""
     with api.at(request["node"]):
-        build = builds.for_mesh(builds.Needs(installed, own, declared), request["require"])
+        build = builds.for_mesh(builds.Needs(installed, own, declared, listed or lock), request["require"])
     build.check()
     python = build.offer()
-    if python is None and all(worker.is_like_this_machine() for worker in build.workers):
+    portable = not in_conda and not build.required_labels()
+    if python is None and (portable or all(worker.is_like_this_machine() for worker in build.workers)):
         python = own
 
     if source:
@@ -67,14 +69,16 @@ def main(directory: Path, argument: str) -> None:
     interpreter = interpreters.installation(False, build.interpreter) if python and not tree.conda else None
     _write_list(directory / "interpreter", interpreter.locations() if interpreter else {})
 
+    dropped = {name: installed[name].version for name in sorted(build.dropped)}
     has_prefix = not source and (in_conda or sys.prefix != sys.base_prefix)
     fields = {
         "prefix": sys.prefix if has_prefix else "",
         "sites": [site for added in in_project.values() for site in added],
         "texts": _generated(sent, site),
-        "probe": {"version": VERSION, "program": _probe([d for d, _ in sent], python)},
+        "probe": {"version": VERSION, "program": _probe([d for d, _ in sent], dropped, python)},
         "candidates": [f"python{VERSION}", "python3", "python", os.path.realpath(sys.executable)],
-        "platform": build.workers[0].labels if build.packages or build.offer() else [],
+        "platform": build.required_labels(),
+        "interpreter_platform": build.labels() if build.interpreter else [],
         **tree._replace(covered=[*tree.covered, *replaced])._asdict(),
     }
     (directory / "report").write_text(json.dumps(fields))
@@ -169,12 +173,12 @@ def _generated(sent: list[Sent], site: str) -> dict[str, str]:
     return texts
 
 
-def _probe(sent: list[Distribution], python: interpreters.Offer | None) -> str:
+def _probe(sent: list[Distribution], dropped: dict[str, str], python: interpreters.Offer | None) -> str:
     """Returns the program with which a node chooses an interpreter."""
     compiled = [(d.name, d.version, d.tags) for d in sent if not builds.is_portable(d)]
     here = wheel_tags.current()
     oldest = here._replace(system=python.system, arch=python.arch, release=tuple(python.release)) if python else here
-    arguments = Path(wheel_tags.__file__).read_text(), list(here), list(oldest), compiled
+    arguments = Path(wheel_tags.__file__).read_text(), list(here), list(oldest), compiled, dropped
     return Path(command_probe.__file__).read_text() + f"main{arguments!a}\n"
 
 

@@ -44,6 +44,7 @@ class Environment(NamedTuple):
     archives: dict[str, Archive]  # by name
     metadata: Mapping[tuple[str, str], str | None] = {}  # of editable distributions, by name and file
     files: Files = Files()
+    built: tuple[str, ...] = ()  # the distributions that replace the program's; no other version may stand in
 
     @property
     def content(self) -> list[str]:
@@ -51,11 +52,13 @@ class Environment(NamedTuple):
         return [archive.cid for archive in (*self.archives.values(), *self.files.archives.values())]
 
 
-def plan(names: Iterable[str], packages: package_source.Source, require: Mapping[str, Any]) -> Build:
+def plan(names: list[str], packages: package_source.Source, require: Mapping[str, Any]) -> Build:
     """Returns what the workers need in place of some distributions, their dependencies and this interpreter."""
     from .._caller import builds
 
-    return builds.for_mesh(builds.Needs(_needed(names, packages.catalog()), interpreters.offer()), require)
+    wanted = [(name, name) for name in names]
+    needs = builds.Needs(_needed(names, packages.catalog()), interpreters.offer(), lambda: wanted)
+    return builds.for_mesh(needs, require)
 
 
 def _needed(names: Iterable[str], catalog: Catalog) -> dict[str, distributions.Distribution]:
@@ -83,7 +86,7 @@ def capture(
             metadata.update({(name, file): distributions.read_text(distribution.info, file) for file in _METADATA})
     archives = archiver.store_all(sets)
     files = _store_files(source, archiver, checkpoint) if source and (source.paths or checkpoint) else Files()
-    return Environment(catalog._replace(installed=needed), archives, metadata, files)
+    return Environment(catalog._replace(installed=needed), archives, metadata, files, tuple(build.packages))
 
 
 def _store_files(source: project_files.Source, archiver: Archiver, checkpoint: bool) -> Files:
@@ -174,8 +177,14 @@ class Provider:
         if request == "package_metadata":
             return self._metadata(name, *args)
         if request == "package_warning":
+            if name in self._environment.built and not self._is_same_release(name, args[0]):
+                self._give_up(args[-1])  # the labels os and arch do not tell C libraries apart
             return os.write(2, f"meshnode: warning: {args[-1]}\n".encode(errors="replace"))
         raise LookupError(f"a job cannot answer the request {request}")
+
+    def _is_same_release(self, name: str, version: str) -> bool:
+        """Ignores the name of a build, as in 2.1.0+cpu."""
+        return self._environment.catalog.installed[name].version.partition("+")[0] == version.partition("+")[0]
 
     def _metadata(self, name: str, file: str) -> str | None:
         if name not in self._environment.archives or not is_inside(file):

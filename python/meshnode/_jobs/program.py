@@ -51,6 +51,13 @@ class Shipped(NamedTuple):
     file_set: str
     content: list[str]
     names: list[str]  # of the distributions and modules that were sent
+    labels: tuple[str, ...]  # of the platform for which packages were built
+
+    def restrict(self, require: Mapping[str, Any]) -> Mapping[str, Any]:
+        """Returns a job's requirement without the nodes that cannot use the packages."""
+        if not self.labels:
+            return require
+        return {**require, "labels": sorted({*require.get("labels", ()), *self.labels})}
 
 
 class _Setup(NamedTuple):
@@ -178,7 +185,7 @@ def _assemble(
     # The answers are listed as content too, because only a job with content can reach its nodes.
     content = [paths[0], *captured.content, *(archive.cid for archive in (python.archives() if python else ()))]
     command = _COMMAND.format(launch=start, version=interpreters.VERSION)
-    return Shipped(command, paths, captured.files.file_set, content, names)
+    return Shipped(command, paths, captured.files.file_set, content, names, build.required_labels())
 
 
 def _write(path: str, answers: dict[tuple[str, Any], Any]) -> None:

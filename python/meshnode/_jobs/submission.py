@@ -204,7 +204,7 @@ def submit(
             "content": shipped.content,
             "record": path,
             "items": count,
-            "require": options.require,
+            "require": shipped.restrict(options.require),
             "secrets": options.secrets,
             "policy": {"wait_for_node": True, **({"script": True} if options.checkpoint else {}), **policy},
             "memory": api.NO_LIMIT,  # see supervisor

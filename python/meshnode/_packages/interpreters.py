@@ -138,7 +138,7 @@ def conda_record(path: str) -> dict[str, Any]:
     """Reads a record. Its path has the package's version and build, so it does not change."""
     with open(path, "rb") as file:
         record = json.load(file)
-    defaults = {"depends": [], "files": [], "version": "", "url": ""}
+    defaults = {"depends": [], "files": [], "version": "", "build": "", "url": ""}
     return {field: record.get(field) or default for field, default in defaults.items()}
 
 

@@ -7,6 +7,7 @@ import operator
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Callable
 
+from . import wheel_tags
 from .wheel_tags import Platform
 
 # The normalized name of a distribution, and the whole line that requires it.
@@ -39,7 +40,7 @@ def selects(line: str, platform: Platform) -> bool:
 def unneeded(
     requires: Mapping[str, Sequence[Requirement]], declared: Sequence[Requirement], platform: Platform
 ) -> set[str]:
-    """Returns the distributions that are installed only because other platforms need them.
+    """Returns the distributions that seem to be installed only because this machine's platform needs them.
 
     requires has the requirements of each installed distribution, and declared those of the project.
     """
@@ -51,7 +52,8 @@ def unneeded(
         return set(found)
 
     everything = [requirement for own in (declared, *requires.values()) for requirement in own]
-    doubtful = reached(name for name, line in everything if not applies(line, platform))
+    here = wheel_tags.current()
+    doubtful = reached(name for name, line in everything if applies(line, here) and not applies(line, platform))
     wanted = {name for name, line in declared if applies(line, platform)}
     return doubtful - reached(wanted | (requires.keys() - doubtful))
 

@@ -207,7 +207,7 @@ class Runner:
                 *(cid for _, cid, _, _ in described.files.values()),
             ],
             "record": record,
-            "require": {"cores": action.cores, **self.require} if action.cores > 1 else self.require,
+            "require": shipped.restrict({"cores": action.cores, **self.require} if action.cores > 1 else self.require),
             "policy": {"wait_for_node": True, "no_backups": not self._speculates},
             "log_limit": _program.LOG_LIMIT if described.accumulates else 0,
             "output": api.NO_LIMIT,

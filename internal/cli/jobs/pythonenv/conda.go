@@ -59,7 +59,9 @@ func isForeignWorker(p api.Peer) bool {
 }
 
 func (s *sender) addConda(prefix string, conda envspec.Conda) (err error) {
-	s.platform = s.platformOrOwn()
+	if s.platform == nil {
+		s.platform = ownPlatform
+	}
 	conda.Name = filepath.Base(prefix)
 	s.spec.Conda = append(s.spec.Conda, conda)
 

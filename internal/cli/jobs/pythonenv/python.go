@@ -36,8 +36,10 @@ type report struct {
 	Conda   bool     `json:"conda"`
 	Covered []string `json:"covered"` // the names below Root that are not among those
 
-	// Platform has the labels os and arch of the workers for which parts were built, if any were.
+	// Platform has the labels os and arch of the workers for which packages were built, if any were.
 	Platform []string `json:"platform"`
+	// InterpreterPlatform has those of a downloaded interpreter. Other nodes can run the job with their own.
+	InterpreterPlatform []string `json:"interpreter_platform"`
 
 	Texts map[string]string `json:"texts"` // further files of the packages
 
@@ -88,7 +90,10 @@ func (s *sender) addVirtual(ctx context.Context, parts parts, r report, tree env
 
 	sets, err := s.storeList(ctx, "interpreter", nil, "Python "+r.Probe.Version, false)
 	if len(sets) > 0 {
-		platform := s.platformOrOwn()
+		platform := ownPlatform
+		if len(r.InterpreterPlatform) == len(ownPlatform) {
+			platform = r.InterpreterPlatform
+		}
 		s.spec.Virtual.Interpreter = &envspec.Interpreter{
 			Tree: envspec.Tree{Name: "Python " + r.Probe.Version, Installation: sets},
 			OS:   strings.TrimPrefix(platform[0], "os="), Arch: strings.TrimPrefix(platform[1], "arch="),
@@ -132,11 +137,4 @@ func (s *sender) survey(ctx context.Context, interpreter, module string, q reque
 		s.platform = r.Platform
 	}
 	return r, err
-}
-
-func (s *sender) platformOrOwn() []string {
-	if s.platform == nil {
-		return ownPlatform
-	}
-	return s.platform
 }
