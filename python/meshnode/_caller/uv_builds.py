@@ -84,7 +84,8 @@ def dependencies(
 def _check_index(name: str, related: Iterable[Distribution]) -> None:
     """Refuses a name that may be private. A user who installs uv in the environment has chosen its index."""
     by_pip = any((distributions.read_text(d.info, "INSTALLER") or "").strip() == "pip" for d in related)
-    if by_pip and available() and not _own_program() and indexes.only_pip_knows(name):
+    from_path = available() and not _own_program()
+    if by_pip and from_path and indexes.only_pip_knows(name):
         raise UnavailableError("pip has an index that uv lacks (name it in UV_DEFAULT_INDEX or UV_FIND_LINKS)")
 
 

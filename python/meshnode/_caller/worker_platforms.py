@@ -104,7 +104,8 @@ def _describe(peer: Mapping[str, Any], in_image: bool) -> Worker:
     values = dict(label.split("=", 1) for label in (*labels, *installed) if "=" in label)
     pythons = values.get(_PYTHONS, VERSION).split("+")
     lacks_python = not peer["self"] and VERSION not in pythons
-    ready = peer["state"] == "alive" and bool(peer["kinds"]) and not peer.get("draining") and not peer.get("paused")
+    resting = peer.get("draining") or peer.get("paused")
+    ready = peer["state"] == "alive" and bool(peer["kinds"]) and not resting
     return Worker(peer["name"], labels, _platform(values), lacks_python, peer["slots"], ready, "unknown" in pythons)
 
 

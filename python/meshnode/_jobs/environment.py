@@ -44,7 +44,7 @@ class Environment(NamedTuple):
     archives: dict[str, Archive]  # by name
     metadata: Mapping[tuple[str, str], str | None] = {}  # of editable distributions, by name and file
     files: Files = Files()
-    built: tuple[str, ...] = ()  # the distributions that replace the program's; no other version may stand in
+    built: tuple[str, ...] = ()  # the distributions that replace the program's; no other version may be used
 
     @property
     def content(self) -> list[str]:
