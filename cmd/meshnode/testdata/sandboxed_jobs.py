@@ -18,7 +18,7 @@ def token(_):
 
 
 # The node cannot read this program's packages, so they must be sent.
-assert meshnode.submit(packaged, [1], packages=["joblib"]).results() == [("envs", "1")]
+assert meshnode.submit(packaged, [1], packages=["joblib"]).results() == [("pkgs", "1")]
 with meshnode.Pool(1) as pool:
-    assert pool.apply(packaged, (1,)) == ("envs", "1")
+    assert pool.apply(packaged, (1,)) == ("pkgs", "1")
     assert pool.apply(token, (1,)) == token(1)
