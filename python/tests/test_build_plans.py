@@ -131,6 +131,7 @@ class TestFromMac(unittest.TestCase):
             stack.enter_context(mock.patch("meshnode._packages.modules.sites", return_value=[str(self.site)]))
             stack.enter_context(mock.patch.object(worker_platforms, "capable", return_value=workers))
             stack.enter_context(mock.patch("meshnode._jobs.archives.store_interpreter", return_value=None))
+            stack.enter_context(mock.patch("meshnode._caller.worker_file.worker_file", return_value=os.devnull))
             stack.enter_context(mock.patch("meshnode._jobs.archives.Archiver")).return_value.store_all = lambda _: {}
             shipped = program.ship_plain(
                 0, "entry", str(self.home), env=package_source.CALLER, packages=["core"], variables={}, require={}
