@@ -200,6 +200,19 @@ class TestFromMac(unittest.TestCase):
             build = self.plan(peer("server", "amd64"))
             self.assertEqual((list(map(str, build.packages.values())), build.problems), (["core 1.0", driver], []))
 
+    def test_another_index_gets_another_download(self) -> None:
+        self.assertEqual(self.plan(peer("server", "amd64")).problems, [])
+        (self.home / "uv.toml").write_text("offline = true\nno-index = true\n")
+        self.assertIn("core 1.0", self.plan(peer("server", "amd64")).explain())
+
+    def test_an_edited_package_is_not_replaced(self) -> None:
+        with next(self.site.glob("core*/RECORD")).open("a") as record:
+            record.write("\nempty.py,sha256=47DEQpj8HBSa-_TImW-5JCeuQeRkm5NMpJWZG3hSuFU,0\n")
+        (self.site / "empty.py").write_text("")
+        self.assertEqual(self.plan(peer("server", "amd64")).problems, [])
+        (self.site / "empty.py").write_text("patched = True")
+        self.assertIn("your changes to empty.py", self.plan(peer("server", "amd64")).explain())
+
     def test_conda_variants_are_kept(self) -> None:
         (self.home / "conda-meta").mkdir()
         specs = ["a=*=*mkl", "forge::b[build=*mkl]", "c 3.9.* *mkl", "exact=3.9=1_mkl", "replaced=*=*blis", "plain=3.*"]

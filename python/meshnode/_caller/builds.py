@@ -181,7 +181,7 @@ def _add_packages(build: Build, needs: Needs) -> None:
             else:
                 failures.setdefault(str(e), []).append(str(wanted))
     for reason, names in failures.items():
-        remedy = "Remove it, choose a version with a wheel for that platform, or install it on the node"
+        remedy = "Remove the package, choose a version with a wheel for that platform, or install it on the node"
         build.problems.append(f"{first_few(names)}: {reason}. {remedy}.")
 
     kept = [declared, *(own for name, own in requires.items() if name not in unneeded)]

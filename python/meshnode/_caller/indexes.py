@@ -56,10 +56,17 @@ def locked_versions(listing: str) -> dict[str, str]:
     return {name: version for name, version, _ in locked if counts[name] == 1}
 
 
+def uv_settings() -> str:
+    """Returns uv's variables and configuration if they name a source of packages, and otherwise ""."""
+    user = os.environ.get("XDG_CONFIG_HOME") or "~/.config"
+    settings = _settings("UV_", "uv.toml", ["/etc/uv", f"{user}/uv", "."])
+    return settings if _UV_SETTING.search(settings) else ""
+
+
 def only_pip_knows(name: str) -> bool:
     """Reports whether pip's configuration has a possible source of a package, while uv's names none."""
     user = os.environ.get("XDG_CONFIG_HOME") or "~/.config"
-    if _UV_SETTING.search(_settings("UV_", "uv.toml", ["/etc/uv", f"{user}/uv", "."])):
+    if uv_settings():
         return False
     directories = ["/etc", "/etc/xdg/pip", "~/.pip", f"{user}/pip", sys.prefix]
     directories += ["/Library/Application Support/pip", "~/Library/Application Support/pip"]
@@ -80,7 +87,7 @@ def _settings(prefix: str, file: str, directories: list[str]) -> str:
     paths = [os.path.expanduser(f"{directory}/{file}") for directory in directories]
     paths.append(os.environ.get(f"{prefix}CONFIG_FILE", ""))
     variables = [f"{name}={value}" for name, value in os.environ.items() if name.startswith(prefix) and value]
-    return "\n".join([*variables, *map(_read, paths)])
+    return "\n".join([*sorted(variables), *map(_read, paths)])
 
 
 def _read(path: str) -> str:

@@ -47,6 +47,8 @@ def wheel(wanted: Distribution, worker: Platform, listing: str = "") -> Distribu
     if distributions.read_text(wanted.info, "direct_url.json") is not None:
         # An index may have an unrelated package of the same name.
         raise UnavailableError("it was not installed from a package index")
+    if edited := distributions.edited_sources(wanted):
+        raise UnavailableError(f"a download would lack your changes to {first_few(edited)}")
     sources = indexes.options(listing or indexes.own_lock(), [wanted.name])
     if not sources:
         _check_index(wanted.name, [wanted])
@@ -114,7 +116,7 @@ def install_python(worker: Platform, directory: str, final: str) -> None:
 
 def _install(what: str, worker: Platform, arguments: list[str], pins: list[str]) -> dict[str, Distribution]:
     if not available():
-        raise UnavailableError("uv, which could download a build for it, is not installed")
+        raise UnavailableError("uv, which could download a build for it, is not installed here (pip install uv)")
     target = _wheel_target(worker)
     install = ["pip", "install", "--only-binary", ":all:", "--python-platform", target, "--python-version", VERSION]
     if os.path.exists(sys.executable):
@@ -127,7 +129,8 @@ def _install(what: str, worker: Platform, arguments: list[str], pins: list[str])
             constraints.flush()
             _uv([*install, "--target", directory, "--constraints", constraints.name, *arguments], variables)
 
-    found = distributions.read_all([downloads.obtain(what, worker, ascii([arguments, pins]), fill)])
+    key = ascii([arguments, pins, indexes.uv_settings()])  # another index may have other code under these names
+    found = distributions.read_all([downloads.obtain(what, worker, key, fill)])
     if not all(wheel_tags.supports(worker, worker, d.tags) for d in found.values()):
         raise UnavailableError("uv found no build that the node can run")
     return found

@@ -152,6 +152,28 @@ def checksums(info: str) -> dict[str, str]:
     return {path: checksum for path, checksum in _record(info).items() if is_inside(path)}
 
 
+def edited_sources(distribution: Distribution) -> list[str]:
+    """Returns the Python files that have changed since their installation. It reads only those newer than RECORD."""
+    import base64  # imported late, since only a build needs them
+    import hashlib
+
+    edited = []
+    for path, checksum in checksums(distribution.info).items():
+        if not path.endswith(".py") or not checksum.startswith("sha256="):
+            continue
+        source = os.path.join(distribution.root, path)
+        try:
+            if os.path.getmtime(source) < os.path.getmtime(os.path.join(distribution.info, "RECORD")):
+                continue
+            with open(source, "rb") as file:
+                digest = hashlib.sha256(file.read()).digest()
+        except OSError:  # people remove tests to save space
+            continue
+        if checksum.rstrip("=") != "sha256=" + base64.urlsafe_b64encode(digest).decode().rstrip("="):
+            edited.append(path)
+    return edited
+
+
 def _record(info: str) -> dict[str, str]:
     return _parse_record(read_text(info, "RECORD") or "")
 
