@@ -18,8 +18,6 @@ var launchers = []string{"env", "exec", "mpiexec", "mpirun", "nice", "nohup", "s
 var (
 	// launcherSetting matches an option, a number, an assignment, and a value that only a run can tell.
 	launcherSetting = regexp.MustCompile(`^-|^\d[^/]*$|=|^` + regexp.QuoteMeta(shelltext.Unknown) + `$`)
-	// fallback matches code that may expect a command to fail.
-	fallback = regexp.MustCompile(`\|\||\b(if|while|until)\s`)
 )
 
 // Job is what a job runs and sends. Relative paths start in the working directory.
@@ -43,7 +41,8 @@ func Find(j Job) (found []Program) {
 	sends := j.sendsFrom(dir)
 	outside := shelltext.Context{Lookup: func(string) (string, bool) { return "", false }, Read: shelltext.ReadFile}
 	seen := map[string]bool{}
-	for i, call := range shelltext.Parse(j.Code).Calls(outside, dir, os.Getenv("HOME")) {
+	calls := shelltext.Parse(j.Code).Calls(outside, dir, os.Getenv("HOME"))
+	for _, call := range calls {
 		name := programOf(call.Words)
 		local := j.localPath(call.Dir, name)
 		if name == "" || seen[local] {
@@ -52,7 +51,7 @@ func Find(j Job) (found []Program) {
 		seen[local] = true
 		if p, ok := readHeader(local); ok && sends(local) {
 			p.Name = name
-			p.First = i == 0 && name == call.Words[0] && !fallback.MatchString(j.Code)
+			p.Alone = len(calls) == 1
 			found = append(found, p)
 		}
 	}

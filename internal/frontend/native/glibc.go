@@ -11,6 +11,7 @@ import (
 	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/base/quantity"
 	"github.com/meshnode/meshnode/internal/exec/envspec"
+	"github.com/meshnode/meshnode/protocol"
 )
 
 // maxNamedWorkers bounds the nodes that a message names.
@@ -50,23 +51,30 @@ func minorAfter(prefix, text string) (minor int) {
 	return minor
 }
 
-// checkGlibc warns of the workers whose C library is known to be too old for a program. It fails if that is all of
-// them, and the job starts with the program.
-func checkGlibc(p Program, workers []Worker) (warnings []string, err error) {
-	var old []string
+// avoidOldGlibc excludes the workers whose C library is known to be too old for a program. A label cannot say "or
+// later", so it names the others. It fails if no worker remains for the job's only command.
+func (placed *Placement) avoidOldGlibc(p Program, workers []Worker) error {
+	var old, others []string
 	for _, w := range workers {
-		if has := minorAfter("glibc-", labelValue(w.Labels, envspec.LibcLabel)); 0 < has && has < p.Glibc {
+		switch has := minorAfter("glibc-", labelValue(w.Labels, envspec.LibcLabel)); {
+		case 0 < has && has < p.Glibc:
 			old = append(old, fmt.Sprintf("%q has 2.%d", w.Name, has))
+		case !w.isUnknown():
+			others = append(others, w.ID)
 		}
-	}
-	if len(old) == 0 {
-		return nil, nil
 	}
 
 	text := fmt.Sprintf("%q needs glibc 2.%d, but node %s", p.Name, p.Glibc, quantity.JoinUpTo(old, ", ", maxNamedWorkers))
-	const remedy = "link it statically, build it in the job, or use --image"
-	if p.First && len(old) == len(workers) {
-		return nil, cause.WithHint(errors.New(text), remedy)
+	const remedy = "link it statically, or build it in the job"
+	switch {
+	case len(old) == 0:
+	case p.Alone && len(old) == len(workers):
+		return cause.WithHint(errors.New(text), remedy)
+	case len(others) == 0, len(others) > protocol.MaxLabels:
+		placed.Warnings = append(placed.Warnings, text+"; choose other nodes with --on, "+remedy)
+	default:
+		placed.Nodes = others
+		placed.Warnings = append(placed.Warnings, text+"; the job uses only the other present nodes")
 	}
-	return []string{text + "; choose other nodes with --on, " + remedy}, nil
+	return nil
 }

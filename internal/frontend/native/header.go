@@ -40,7 +40,7 @@ type Program struct {
 	Name     string // as the job calls it
 	Platform Platform
 	Glibc    int  // see neededGlibc
-	First    bool // the job starts with it, so it can neither rebuild it nor do without it
+	Alone    bool // the job has no other command, so it can neither rebuild it nor do without it
 }
 
 // readHeader describes a local file, if it is a program for a known platform.

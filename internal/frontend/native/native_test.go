@@ -51,15 +51,16 @@ func TestFind(t *testing.T) {
 		job  Job
 		want []Program
 	}{
-		{Job{Code: "./tool {}", Files: []string{"tool"}}, []Program{{Name: "./tool", Platform: board, First: true}}},
+		{Job{Code: "./tool {}", Files: []string{"tool"}}, []Program{{Name: "./tool", Platform: board, Alone: true}}},
 		{Job{Code: "make && ./apple; ./apple", Project: true}, []Program{{Name: "./apple", Platform: mac}}},
 		{Job{Code: "./run.sh", Project: true, ProjectAll: true}, []Program{{Name: "./sim", Platform: pc}}},
 		{Job{Code: "./run.sh", Files: []string{"bu*"}}, []Program{{Name: "./sim", Platform: pc}}},
-		{Job{Code: "./sim", Files: []string{"build/sim"}, Flat: true}, []Program{{Name: "./sim", Platform: pc, First: true}}},
+		{Job{Code: "./sim", Files: []string{"build/sim"}, Flat: true}, []Program{{Name: "./sim", Platform: pc, Alone: true}}},
 		{Job{Code: "./run.sh", Project: true}, nil},
 		{Job{Code: "./tool"}, nil},
 		{Job{Code: "./tool || true", Project: true}, []Program{{Name: "./tool", Platform: board}}},
-		{Job{Code: "env A=b/c mpirun -n $N ./tool", Project: true}, []Program{{Name: "./tool", Platform: board}}},
+		{Job{Code: "env A=b/c mpirun -n $N ./tool", Project: true}, []Program{{Name: "./tool", Platform: board, Alone: true}}},
+		{Job{Code: "f() { ./tool; }; make; f", Project: true}, []Program{{Name: "./tool", Platform: board}}},
 		{Job{Code: "timeout 1m cc -o ./tool a.c", Project: true}, nil},
 		{Job{Code: "objdump -d ./tool; /bin/sh; ./cut; ./build; ./none; env", Project: true}, nil},
 	} {
@@ -70,7 +71,7 @@ func TestFind(t *testing.T) {
 }
 
 func TestPlace(t *testing.T) {
-	first := func(p Platform) []Program { return []Program{{Name: "./tool", Platform: p, First: true}} }
+	alone := func(p Platform) []Program { return []Program{{Name: "./tool", Platform: p, Alone: true}} }
 	for name, c := range map[string]struct {
 		programs         []Program
 		required         string
@@ -78,17 +79,17 @@ func TestPlace(t *testing.T) {
 		labels           string
 		warning, refusal string
 	}{
-		"like nodes":                   {programs: first(pc), workers: []Platform{pc}, labels: "os=linux arch=amd64"},
-		"a required system":            {programs: first(pc), required: "os=linux", workers: []Platform{pc}, labels: "arch=amd64"},
-		"a mixed mesh":                 {programs: first(board), workers: []Platform{mac, board}, labels: "os=linux arch=arm64", warning: "darwin/arm64"},
-		"no such node":                 {programs: first(mac), workers: []Platform{pc, board, pc}, refusal: "have linux/amd64 and linux/arm64"},
-		"no worker yet":                {programs: first(mac), labels: "os=darwin arch=arm64"},
-		"an unknown node":              {programs: first(mac), workers: []Platform{pc, {}}, labels: "os=darwin arch=arm64", warning: "linux/amd64"},
+		"like nodes":                   {programs: alone(pc), workers: []Platform{pc}, labels: "os=linux arch=amd64"},
+		"a required system":            {programs: alone(pc), required: "os=linux", workers: []Platform{pc}, labels: "arch=amd64"},
+		"a mixed mesh":                 {programs: alone(board), workers: []Platform{mac, board}, labels: "os=linux arch=arm64", warning: "darwin/arm64"},
+		"no such node":                 {programs: alone(mac), workers: []Platform{pc, board, pc}, refusal: "have linux/amd64 and linux/arm64"},
+		"no worker yet":                {programs: alone(mac), labels: "os=darwin arch=arm64"},
+		"an unknown node":              {programs: alone(mac), workers: []Platform{pc, {}}, labels: "os=darwin arch=arm64", warning: "linux/amd64"},
 		"a stale build, and no worker": {programs: []Program{{Platform: mac}}},
-		"the owner's label":            {programs: first(pc), required: "arch=ampere", workers: []Platform{pc}, labels: "os=linux arch=amd64"},
-		"emulation":                    {programs: first(board), required: "arch=amd64", workers: []Platform{pc}},
-		"32 bits":                      {programs: first(Platform{"linux", "386"}), workers: []Platform{pc}, labels: "os=linux arch=amd64"},
-		"a universal program":          {programs: first(Platform{OS: "darwin"}), workers: []Platform{mac}, labels: "os=darwin"},
+		"the owner's label":            {programs: alone(pc), required: "arch=ampere", workers: []Platform{pc}, labels: "os=linux arch=amd64"},
+		"emulation":                    {programs: alone(board), required: "arch=amd64", workers: []Platform{pc}},
+		"32 bits":                      {programs: alone(Platform{"linux", "386"}), workers: []Platform{pc}, labels: "os=linux arch=amd64"},
+		"a universal program":          {programs: alone(Platform{OS: "darwin"}), workers: []Platform{mac}, labels: "os=darwin"},
 		"a stale build":                {programs: []Program{{Platform: mac}}, workers: []Platform{pc}, warning: "rebuilds"},
 		"a build for each":             {programs: []Program{{Platform: mac}, {Platform: pc}}, workers: []Platform{pc, mac}},
 	} {
@@ -115,8 +116,8 @@ func TestPlace(t *testing.T) {
 }
 
 func TestOldGlibc(t *testing.T) {
-	programs := []Program{{Name: "./tool", Platform: pc, Glibc: minorAfter("GLIBC_", "GLIBC_2.34.1"), First: true}}
-	with := func(libc string) Worker { return Worker{libc, append(pc.labels(), envspec.LibcLabel+libc)} }
+	programs := []Program{{Name: "./tool", Platform: pc, Glibc: minorAfter("GLIBC_", "GLIBC_2.34.1"), Alone: true}}
+	with := func(libc string) Worker { return Worker{libc, libc, append(pc.labels(), envspec.LibcLabel+libc)} }
 	old := with("glibc-2.9")
 
 	if _, err := Place(programs, nil, []Worker{old}); err == nil || !strings.Contains(err.Error(), "needs glibc 2.34") {
@@ -125,8 +126,11 @@ func TestOldGlibc(t *testing.T) {
 	if placed, err := Place(programs, []string{protocol.LabelImages}, []Worker{old}); err != nil || len(placed.Warnings) > 0 {
 		t.Errorf("in an image, got %+v and the error %v", placed, err)
 	}
-	placed, err := Place(programs, nil, []Worker{old, with("glibc-2.34"), with("")})
+	placed, err := Place(programs, nil, []Worker{old, with("glibc-2.34"), with("unknown")})
 	if err != nil || len(placed.Warnings) != 1 || !strings.Contains(placed.Warnings[0], `node "glibc-2.9" has 2.9;`) {
 		t.Errorf("with several nodes, got %+v and the error %v", placed, err)
+	}
+	if !slices.Equal(placed.Nodes, []string{"glibc-2.34", "unknown"}) {
+		t.Errorf("the job may use the nodes %q", placed.Nodes)
 	}
 }

@@ -1,6 +1,7 @@
 package native
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -19,8 +20,8 @@ var successors = map[Platform]Platform{
 
 // Worker is a node that suits a job in all other respects.
 type Worker struct {
-	Name   string
-	Labels []string // the automatic ones; none if the node has not reported yet
+	ID, Name string
+	Labels   []string // the automatic ones; none if the node has not reported yet
 }
 
 func (w Worker) platform() Platform {
@@ -46,11 +47,12 @@ func labelValue(labels []string, prefix string) string {
 // Placement says where the programs of a job can run.
 type Placement struct {
 	Labels   []string // that the job must require too
+	Nodes    []string // if not empty, the IDs of the only nodes that it may use
 	Warnings []string
 }
 
 // Place restricts a job with the required labels to the platform of its programs. It fails if no worker can run the
-// job's first command. It leaves a job alone that requires an architecture, because its workers may emulate another
+// job's only command. It leaves a job alone that requires an architecture, because its workers may emulate another
 // one, and a job with programs for several platforms, because it probably chooses among them.
 func Place(programs []Program, required []string, workers []Worker) (Placement, error) {
 	requiresArch := slices.ContainsFunc(workers, func(w Worker) bool { return slices.Contains(required, archLabel+w.platform().Arch) })
@@ -66,7 +68,7 @@ func Place(programs []Program, required []string, workers []Worker) (Placement, 
 	mayAppear := len(known) == 0 || len(known) < len(workers)
 	platform, exists := choose(program.Platform, known)
 	switch {
-	case exists, mayAppear && program.First:
+	case exists, mayAppear && program.Alone:
 	case len(known) == 0:
 		return Placement{}, nil
 	default:
@@ -85,14 +87,9 @@ func Place(programs []Program, required []string, workers []Worker) (Placement, 
 	}
 
 	chosen := slices.DeleteFunc(slices.Clone(workers), func(w Worker) bool { return !w.isOn(platform) && !w.isUnknown() })
-	for _, p := range programs {
-		warnings, err := checkGlibc(p, chosen)
-		if err != nil {
-			return Placement{}, err
-		}
-		placed.Warnings = append(placed.Warnings, warnings...)
-	}
-	return placed, nil
+	newest := slices.MaxFunc(programs, func(a, b Program) int { return cmp.Compare(a.Glibc, b.Glibc) })
+	err := placed.avoidOldGlibc(newest, chosen)
+	return placed, err
 }
 
 // choose returns the platform for a program, and reports whether a worker has it.
@@ -112,7 +109,7 @@ func choose(builtFor Platform, workers []Worker) (Platform, bool) {
 // refuse answers for a program that none of the workers can run.
 func refuse(p Program, workers []Worker) (Placement, error) {
 	text := fmt.Sprintf("%q is built for the platform %s, but the job's nodes have %s", p.Name, p.Platform, platformsOf(workers))
-	if !p.First {
+	if !p.Alone {
 		return Placement{Warnings: []string{text + "; it runs only if the job rebuilds it"}}, nil
 	}
 	hint := "build it for them, here or in the job; if they can emulate its processor, add --require label=" + archLabel + workers[0].platform().Arch

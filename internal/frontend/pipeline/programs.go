@@ -24,6 +24,9 @@ func PlacePrograms(ctx context.Context, node PeerLister, job native.Job, need *p
 		notify(FileWarning(text))
 	}
 	need.Labels = slices.Concat(need.Labels, placed.Labels)
+	if len(placed.Nodes) > 0 {
+		need.Nodes = placed.Nodes
+	}
 	return nil
 }
 
@@ -38,7 +41,7 @@ func workersFor(ctx context.Context, node PeerLister, need protocol.Require) (wo
 		hasRoom := n.Slots >= need.Cores && n.Memory >= need.Memory && n.GPUs*protocol.WholeGPU >= need.MilliGPUs
 		switch {
 		case n.Suits(need) && hasRoom:
-			workers = append(workers, native.Worker{Name: p.Name, Labels: slices.Concat(p.Platform, p.Capabilities)})
+			workers = append(workers, native.Worker{ID: n.ID, Name: p.Name, Labels: slices.Concat(p.Platform, p.Capabilities)})
 		case len(p.Kinds) == 0 && !p.Self:
 			workers = append(workers, native.Worker{Name: p.Name})
 		}
