@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"path"
 	"slices"
-	"strconv"
 
 	"github.com/meshnode/meshnode/internal/exec/envspec"
 	"github.com/meshnode/meshnode/internal/exec/relocate"
@@ -65,10 +64,12 @@ func InterpreterRecipe(t envspec.Tree) Recipe {
 
 // VirtualRecipe returns the recipe of a virtual environment for an interpreter, whose own packages come last.
 func VirtualRecipe(v *envspec.Virtual, interpreter envspec.Answer) Recipe {
+	const sitesFile = "zz-node.pth"
 	name := "python" + v.Probe.Version
 	sites := ""
 	for _, site := range interpreter.Sites {
-		sites += "import site; site.addsitedir(" + strconv.QuoteToASCII(site) + ")\n"
+		// A task may see this very environment at the path of the interpreter's own.
+		sites += fmt.Sprintf("import os, site; os.path.exists(%+q) or site.addsitedir(%+q)\n", path.Join(site, sitesFile), site)
 	}
 
 	r := Recipe{
@@ -78,7 +79,7 @@ func VirtualRecipe(v *envspec.Virtual, interpreter envspec.Answer) Recipe {
 		Texts: map[string]string{
 			"pyvenv.cfg": "home = " + path.Dir(interpreter.Executable) + "\ninclude-system-site-packages = false\n",
 
-			path.Join("lib", name, "site-packages", "zz-node.pth"): sites,
+			path.Join("lib", name, "site-packages", sitesFile): sites,
 		},
 	}
 	for _, program := range []string{"python", "python3", name} {
