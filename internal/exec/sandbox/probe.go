@@ -195,7 +195,8 @@ func namespaceRemedy(sysctl func(name string) string) string {
 	case lacksMountCalls():
 		return "they need Linux 5.12 or later"
 	case len(pathset.Matching("/", ".dockerenv", "run/.containerenv")) > 0:
-		return "start the container with --security-opt seccomp=unconfined, apparmor=unconfined and systempaths=unconfined"
+		return "start the container with --security-opt seccomp=unconfined --security-opt apparmor=unconfined " +
+			"--security-opt systempaths=unconfined"
 	}
 	return "they need Linux 5.12 or later, and a service without RestrictNamespaces, ProtectProc and ProtectKernelTunables"
 }

@@ -18,7 +18,7 @@ func (m Machine) Offer(ctx context.Context, out io.Writer, consent func() bool) 
 		return err
 	}
 	if len(fixes) == 0 {
-		_, err := fmt.Fprintln(out, "nothing to change for AppArmor, lingering or nvidia-uvm")
+		_, err := fmt.Fprintln(out, "nothing to change for AppArmor, lingering or nvidia-uvm; meshnode doctor names any other obstacles")
 		return err
 	}
 
