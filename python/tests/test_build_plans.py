@@ -195,7 +195,8 @@ class TestFromMac(unittest.TestCase):
         (self.home / "uv.toml").write_text("offline = true\n")
         entry = '[[package]]\nname = "{}"\nversion = "{}"\nsource = {{ registry = "{}" }}\n'
         lock = entry.format("core", "1.0", private.parent.as_uri()) + entry.format("driver", "5.0", "index/core")
-        for listing, driver in (lock, "driver 5.0"), ("--no-index\n-f index/core\ncore\n", "driver 6.0"):
+        by_path, listed = lock.replace("file://", ""), "--no-index\n-f index/core\ncore\n"
+        for listing, driver in (lock, "driver 5.0"), (by_path, "driver 5.0"), (listed, "driver 6.0"):
             (self.home / "listing").write_text(listing)
             build = self.plan(peer("server", "amd64"))
             self.assertEqual((list(map(str, build.packages.values())), build.problems), (["core 1.0", driver], []))

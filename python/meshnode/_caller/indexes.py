@@ -42,11 +42,15 @@ def options(listing: str, names: Container[str]) -> list[str]:
     # uv stops at the first index that has a name, so the general one comes last.
     uses = collections.Counter(place for _, _, place in locked)
     places = sorted({place for name, _, place in locked if name in names}, key=lambda place: (uses[place], place))
-    remote = [f"--extra-index-url {place}" for place in places if "://" in place]
-    local = [f"--find-links {resolve(place)}" for place in places if "://" not in place]
-    if local and not remote:
-        return ["--no-index", *local]
-    return [*remote, *local]
+    # A local index has a directory for each package, and a lock does not tell it from a directory of wheels.
+    nested = {
+        place for name, _, place in locked if "://" in place or Path(listing).parent.joinpath(place, name).is_dir()
+    }
+    indexes = [f"--extra-index-url {resolve(place)}" for place in places if place in nested]
+    links = [f"--find-links {resolve(place)}" for place in places if place not in nested]
+    if links and not indexes:
+        return ["--no-index", *links]
+    return [*indexes, *links]
 
 
 def locked_versions(listing: str) -> dict[str, str]:
