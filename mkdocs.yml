@@ -46,7 +46,7 @@ extra:
     index.md: 1.25
     manual/embedding.md: 1
     manual/jobfiles.md: 1
-    manual/*: 1.7
+    manual/*: 1.5
     reference/commands.md: 0.75
     reference/http-api.md: 0.5
     reference/json.md: 0.5

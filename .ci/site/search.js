@@ -13,11 +13,11 @@
 // The types of the theme's messages.
 const [SETUP, READY, QUERY, RESULT] = [0, 1, 2, 3];
 
-const MAX_HITS = 60;
+const MAX_HITS = 30;
 const EXCERPT_WORDS = 40;
 
 // What other matches count, compared with a word of the question in a section's text.
-const TITLE_WEIGHT = 0.4;
+const TITLE_WEIGHT = 0.6;
 const PAGE_TITLE_WEIGHT = 0.2;
 const SYNONYM_WEIGHT = 0.85;
 const PREFIX_WEIGHT = 0.5;
@@ -61,11 +61,12 @@ const SYNONYMS = [
   'retry rerun resubmit again',
   'resume continue checkpoint',
   'pause suspend temporarily',
+  'drain maintenance',
   'log output stdout stderr print',
   'result output produced generated',
   'fetch get download retrieve return collect',
   'send sent upload copy transfer ship',
-  'see show find watch view follow check list monitor look know tell',
+  'see show find watch view follow tail check list monitor look know tell',
   'status progress state',
   'load busy usage utilization',
   'reserve request ask allocate require',
@@ -141,6 +142,7 @@ const IDIOMS = [
   [/\b\d+ ?[gt]b\b/g, 'large'],
   [/^(where d.*) go\b/g, '$1 result'],
   [/\bhow far(?: along)?\b/g, 'status'],
+  [/\bfile ?systems?\b/g, 'filesystem'],
   [/\bback up\b/g, 'backup'],
   [/\bset(?:ting)? up\b/g, 'setup'],
   [/\blog in(?:to)?\b/g, 'login'],
@@ -328,22 +330,17 @@ class SiteSearch {
   }
 
   /**
-   * Returns the hits grouped by page. The theme needs the page's first section in each group, as its heading.
+   * Returns a group for each hit, because the theme folds away all but the best hit of a group. The theme needs
+   * the page's first section in each group, as its heading.
    * @param {string} question
+   * @returns {Hit[][]}
    */
   results(question) {
-    /** @type {Map<string, Hit[]>} */
-    const pages = new Map();
-    for (const hit of this.hits(question)) {
+    return this.hits(question).map((hit) => {
       const page = pageOf(hit.location);
-      pages.set(page, [...(pages.get(page) ?? []), hit]);
-    }
-    for (const [page, hits] of pages) {
-      if (!hits.some((hit) => hit.location === page)) {
-        hits.push({ ...this.sections[page], text: '', score: 0, terms: {} });
-      }
-    }
-    return [...pages.values()];
+      if (hit.location === page) return [hit];
+      return [hit, { ...this.sections[page], text: '', score: 0, terms: {} }];
+    });
   }
 }
 

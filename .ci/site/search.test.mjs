@@ -33,6 +33,11 @@ for (const [name, question, page] of [
   });
 }
 
+test('a section is not hidden behind another of its page', () => {
+  const pages = firstPages('tailscale firewall');
+  assert.deepEqual(pages.slice(0, 2), ['manual/networks.html', 'manual/networks.html']);
+});
+
 test('stop words and punctuation find nothing', () => {
   for (const question of ['', 'how do I', '-- ^"*:']) {
     assert.deepEqual(firstPages(question), []);
