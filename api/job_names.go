@@ -28,7 +28,8 @@ type ResolvedJob struct {
 	Note string `json:"note,omitempty"`
 	// Explicit reports that the caller gave MEMBER/NAME, an ID or the start of an ID.
 	Explicit bool `json:"explicit"`
-	// Ambiguous reports that several members use the name, and the caller does not. UseEnd would fail.
+	// Ambiguous reports that the caller has no known job of this name, and either several members use it or a
+	// node did not answer. UseEnd would fail.
 	Ambiguous bool `json:"ambiguous"`
 	// Trusted reports that the submitter is this node, or has a role with which it can already run code in
 	// this node's Python programs. It is set only with UseLoad.

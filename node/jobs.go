@@ -28,14 +28,18 @@ func (n *Node) Plan(ctx context.Context, spec JobSpec, progress Progress) (Plan,
 	return n.submit.Plan(ctx, spec, progress)
 }
 
-// Jobs returns the jobs that live members in all regions know, newest first.
+// Jobs returns the jobs that live members in all regions know, newest first. If they are too many for one
+// list, it returns the newest and ErrInput.
 func (n *Node) Jobs(ctx context.Context) ([]JobStatus, error) { return n.RecentJobs(ctx, 0) }
 
 // RecentJobs is like Jobs, but returns only the newest limit jobs, at a cost that does not depend on
 // the rest. A limit of 0 returns all jobs.
 func (n *Node) RecentJobs(ctx context.Context, limit int) ([]JobStatus, error) {
 	list, err := n.FindJobs(ctx, JobQuery{Limit: limit})
-	return list.Jobs, err
+	if err != nil {
+		return nil, err
+	}
+	return jobquery.Whole(list)
 }
 
 // JobQuery selects jobs. See [api.JobQuery].

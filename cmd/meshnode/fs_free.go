@@ -77,8 +77,8 @@ func showDiskUsage(x *invocation) error {
 	if err := x.table(roomRows(all, spread.CopiesWanted > 0)); err != nil {
 		return err
 	}
-	jobs, _ := x.node.Jobs(x.ctx) // only for their names
-	notes := slices.Concat(roomNotes(all), jobNotes(all, jobs), envNotes(all))
+	list, _ := x.node.FindJobs(x.ctx, api.JobQuery{}) // only for the jobs' names
+	notes := slices.Concat(roomNotes(all), jobNotes(all, list.Jobs), envNotes(all))
 	if spread.CopiesWanted > 0 {
 		notes = slices.Insert(notes, 0, "the least safe of the spread files: "+safetyOf(&spread))
 	}

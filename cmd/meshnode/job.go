@@ -182,7 +182,7 @@ func newJobCancel(a *app) *cobra.Command {
 	cmd := a.define(command{
 		use:   "cancel JOB...",
 		short: "Cancel jobs, or one task",
-		details: `The job's submitter and any admin may cancel it. A job with a final result is not
+		details: `The job's submitter and any admin may cancel it. A job that has already ended is not
 affected. The finished tasks of an array stay available to job result --partial and job
 retry, and job result --files fetches what a stopped script had written. If one job
 cannot be cancelled, the others still are, and the exit status is 1.

@@ -114,7 +114,7 @@ func (e *Engine) TakeOver(ctx context.Context, id protocol.CID) error {
 
 func (l *loop) takeOver(now time.Time, j *job) error {
 	if j.ended {
-		return fmt.Errorf("%w: it is %s", api.ErrEnded, j.plan.State().State)
+		return api.ErrEnded
 	}
 	if !l.Cluster.Portable(l.id) {
 		return fmt.Errorf("%w: this node is stationary, and takes jobs over by itself; only a portable node waits to be told", api.ErrInput)

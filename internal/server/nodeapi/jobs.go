@@ -7,6 +7,7 @@ import (
 	"net/http"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/job/jobquery"
 	"github.com/meshnode/meshnode/internal/server/localapi/route"
 	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/protocol"
@@ -32,7 +33,10 @@ func handleJobs(mux *http.ServeMux, n *node.Node) {
 	route.Jobs.Handle(mux, func(ctx context.Context, q route.JobQuery) ([]api.JobStatus, error) {
 		q.SkipActors = true
 		list, err := findJobs(ctx, q)
-		return list.Jobs, err
+		if err != nil {
+			return nil, err
+		}
+		return jobquery.Whole(list)
 	})
 	route.ResolveJob.Handle(mux, func(ctx context.Context, q route.JobName) (api.ResolvedJob, error) {
 		return n.ResolveJob(ctx, q.Job, api.JobUse(q.Use))

@@ -159,7 +159,7 @@ func (m *model) View() tea.View {
 		lines = append(lines, "")
 	}
 	foot := "q quit  s sort: " + sortOrders[m.order].name + "  r reverse  / filter  a ended jobs  arrows scroll"
-	if m.ended && m.shown != nil && m.shown.older > 0 {
+	if m.ended && m.shown != nil && m.shown.Older > 0 {
 		foot = "older jobs: job ls  " + foot
 	}
 	switch {

@@ -68,6 +68,8 @@ type Snapshot struct {
 	At    time.Time       `json:"at"`
 	Nodes []api.Peer      `json:"nodes"`
 	Jobs  []api.JobStatus `json:"jobs"` // newest first
+	// Older estimates the number of ended jobs that Jobs lacks.
+	Older int `json:"older_jobs,omitempty"`
 	api.Activity
 	// Failures holds the first failed commands or items of the newest jobs that have any, by job.
 	Failures map[string][]api.CommandFailure `json:"failures"`
@@ -79,7 +81,6 @@ type Snapshot struct {
 	ReceivedRate float64 `json:"received_bytes_per_second"`
 	SentRate     float64 `json:"sent_bytes_per_second"`
 
-	older       int       // the ended jobs that Jobs lacks
 	scriptsRead time.Time // when Scripts was last refreshed
 }
 
@@ -109,7 +110,7 @@ func takeSnapshot(ctx context.Context, c *localapi.Client, before *Snapshot, lim
 		return nil, err
 	}
 	jobs := list.Jobs
-	s.older = list.Older
+	s.Older = list.Older
 	addAttempts(ctx, c.JobStatus, jobs)
 	addLeftOut(ctx, c.JobStatus, jobs, s.At)
 	s.Nodes = render.PeersForJSON(peers)
