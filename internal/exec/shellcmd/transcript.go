@@ -3,9 +3,10 @@ package shellcmd
 import (
 	"fmt"
 	"io"
-	"slices"
 	"strings"
 	"sync"
+
+	"github.com/meshnode/meshnode/internal/base/termtext"
 )
 
 // Transcript writes a command's entry in the task's log: its text, its standard error and how it
@@ -65,10 +66,5 @@ func Excerpt(log, command string) (reason, stderr string) {
 		command = WithoutShims(command)
 	}
 	first := min(last, 1+strings.Count(strings.TrimRight(command, "\n"), "\n"))
-	for _, line := range slices.Backward(lines[first:last]) {
-		if line = strings.TrimSpace(line); line != "" {
-			return reason, Abbreviate(line)
-		}
-	}
-	return reason, ""
+	return reason, Abbreviate(termtext.LastLine(strings.Join(lines[first:last], "\n")))
 }

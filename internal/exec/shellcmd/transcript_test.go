@@ -11,6 +11,7 @@ func TestExcerpt(t *testing.T) {
 		{"$ false\n(exit status 1)\n", "false", "exit status 1", ""},
 		{"$ cat x\nfirst\n  last  \n\n(signal 9)\n", "cat x", "signal 9", "last"},
 		{"$ a\nb\n(exit status 2)\n", "a\nb\n", "exit status 2", ""},
+		{"$ a\n10%\r\x1b[31mError\n\x1b[0m\n(exit status 1)\n", "a", "exit status 1", "Error"},
 		{"(the log is lost: no holder)\n", "false", "", ""},
 		{"", "", "", ""},
 	} {

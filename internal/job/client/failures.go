@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/base/termtext"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage"
@@ -91,18 +92,17 @@ func lastError(report io.Reader) (string, shellcmd.Blame) {
 	if err != nil {
 		return "", shellcmd.BlameUnknown
 	}
-	text := strings.TrimSpace(stderr.String())
-	return shellcmd.Abbreviate(strings.TrimSpace(text[strings.LastIndexByte(text, '\n')+1:])), end.Blame
+	return shellcmd.Abbreviate(termtext.LastLine(stderr.String())), end.Blame
 }
 
-// lastLines returns the end of a log, from the start of a line if it has one.
+// lastLines returns the end of a log as plain text, from the start of a line if it has one.
 func lastLines(log string) string {
 	log = strings.TrimRight(log, "\n")
 	if len(log) > maxFailureLog {
 		log = log[len(log)-maxFailureLog:]
 		log = log[strings.IndexByte(log, '\n')+1:]
 	}
-	return strings.ToValidUTF8(log, "?")
+	return termtext.Plain(log)
 }
 
 // runsCommands reports whether a stage's tasks are shell commands.

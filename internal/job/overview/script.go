@@ -1,16 +1,15 @@
 package overview
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strings"
 	"time"
-	"unicode"
-
-	"github.com/charmbracelet/x/ansi"
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/quantity"
+	"github.com/meshnode/meshnode/internal/base/termtext"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -46,15 +45,22 @@ func Phase(j api.JobStatus) string {
 		return "running"
 	case WaitsAsPlanned(j.Cause, j.Waiting):
 		return "not started"
+	case j.Preempted > 0:
+		return "preempted"
 	}
 	return "queued"
 }
 
-// Watched returns the first few jobs that are single running scripts.
+// InProgress reports whether a job is a single script that has started and not ended. It may have been preempted.
+func InProgress(j api.JobStatus) bool {
+	hasStarted := j.Running > 0 || j.Preempted > 0 || j.CommandsDone > 0
+	return IsOneScript(j) && hasStarted && !j.State.Ended()
+}
+
+// Watched returns the first few jobs that are in progress.
 func Watched(jobs []api.JobStatus) (watched []protocol.CID) {
 	for _, j := range jobs {
-		isRunning := j.Running > 0 && !j.State.Ended()
-		if isRunning && IsOneScript(j) && len(watched) < maxWatched {
+		if InProgress(j) && len(watched) < maxWatched {
 			watched = append(watched, j.Job)
 		}
 	}
@@ -74,48 +80,31 @@ type ScriptSource interface {
 	LastCheckpoint(ctx context.Context, job protocol.CID, task string) (saved time.Time, exists bool, err error)
 }
 
-// ReadScript updates what is known of a watched script. If a query fails, its part stays as it was.
+// ReadScript updates what is known of a watched script. A part stays as it was unless a query has news of it,
+// because a worker that does not answer looks like one that has printed and saved nothing.
 func ReadScript(ctx context.Context, source ScriptSource, job protocol.CID, known Script) Script {
-	line := ""
-	err := source.RunningLogs(ctx, job, func(e api.LogEntry) error {
-		line = lastLine(e.Log)
+	_ = source.RunningLogs(ctx, job, func(e api.LogEntry) error {
+		known.LastLine = cmp.Or(lastLine(e.Log), known.LastLine)
 		return nil
 	})
-	if err == nil {
-		known.LastLine = line
-	}
 
-	if saved, exists, err := source.LastCheckpoint(ctx, job, soleTask); err == nil {
+	saved, exists, err := source.LastCheckpoint(ctx, job, soleTask)
+	if err != nil {
+		return known
+	}
+	known.HasCheckpoint = exists
+	if !exists || !saved.IsZero() {
 		known.Saved = saved
-		known.HasCheckpoint = exists
 	}
 	return known
 }
 
-// lastLine returns a log's last line that has visible text. Each state of a progress bar counts as a line.
+// lastLine returns the last line that a script has printed, or else the last note that its node has added to the log.
 func lastLine(log string) string {
-	for log != "" {
-		start := strings.LastIndexAny(log, "\r\n") + 1
-		line := ansi.Strip(strings.ToValidUTF8(log[start:], "?"))
-		line = strings.TrimSpace(strings.Map(visible, line))
-		if len(line) > maxLine {
-			return strings.ToValidUTF8(line[:maxLine], "") + "..."
-		}
-		if line != "" {
-			return line
-		}
-		log = log[:max(0, start-1)]
+	isOwn := func(line string) bool { return !strings.HasPrefix(line, "meshnode: ") }
+	line := cmp.Or(termtext.LastLineFunc(log, isOwn), termtext.LastLine(log))
+	if len(line) > maxLine {
+		return strings.ToValidUTF8(line[:maxLine], "") + "..."
 	}
-	return ""
-}
-
-// visible maps any white space to a blank, and drops control and formatting characters.
-func visible(r rune) rune {
-	switch {
-	case unicode.IsSpace(r):
-		return ' '
-	case unicode.In(r, unicode.Cc, unicode.Cf):
-		return -1
-	}
-	return r
+	return line
 }

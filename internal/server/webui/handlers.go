@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/base/termtext"
 	"github.com/meshnode/meshnode/internal/job/overview"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -164,7 +165,7 @@ func (s *server) logs(r *http.Request, id protocol.CID) (any, error) {
 			v.More = true
 			return errEnough
 		}
-		e.Log = e.Log[max(0, len(e.Log)-maxLog):]
+		e.Log = termtext.Plain(e.Log[max(0, len(e.Log)-maxLog):])
 		size += len(e.Log) + len(e.Failed)
 		v.Logs = append(v.Logs, e)
 		return nil

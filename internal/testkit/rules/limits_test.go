@@ -206,6 +206,7 @@ var limitConstants = map[string]string{
 	"Concurrent gateway requests":                                                             "gateway.maxRequests",
 	"Entries shown in a gateway folder listing":                                               "gateway.maxListed",
 	"Entries shown in a folder on the web page":                                               "webui.maxFiles",
+	"Scripts whose last line and checkpoint a list shows":                                     "overview.maxWatched",
 	"Jobs in one list":                                                                        "client.maxListed",
 	"Ended jobs listed on the web page":                                                       "webui.maxJobs",
 	"Pools listed for each node":                                                              "activity.maxPools",

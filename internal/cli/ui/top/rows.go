@@ -41,7 +41,7 @@ func (m *model) entries() []entry {
 	var running, waiting, ended []entry
 	for _, p := range slices.Concat(s.Pools, s.FailedPools) {
 		switch {
-		case !m.matches("pool", p.Name):
+		case !matches(m.filter, "pool", p.Name):
 		case p.Ended.IsZero():
 			running = append(running, d.pool(p))
 		default:
@@ -51,7 +51,7 @@ func (m *model) entries() []entry {
 	for _, j := range s.Jobs {
 		switch {
 		case !m.ended && !current(j, s.At):
-		case !m.matches(j.Job.String(), j.Name, string(j.State), render.Summarize(j).ShortState):
+		case !jobMatches(m.filter, j):
 		case j.State.Ended():
 			ended = append(ended, d.job(j))
 		case j.Running == 0 && (j.Waiting != "" || j.State == protocol.StatePending):

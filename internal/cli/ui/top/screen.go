@@ -18,7 +18,7 @@ import (
 
 // model is the state of the interactive screen.
 type model struct {
-	fetch      func(before *Snapshot) (*Snapshot, error)
+	fetch      func(before *Snapshot, filter string) (*Snapshot, error)
 	program    string // see Run
 	shown      *Snapshot
 	err        error // error of the last refresh
@@ -68,11 +68,13 @@ func (m *model) Init() tea.Cmd { return m.begin() }
 func (m *model) begin() tea.Cmd {
 	m.generation++
 	look := m.generation
-	return tea.Batch(m.refresh, tea.Tick(responseTimeout, func(time.Time) tea.Msg { return timeoutMsg{look} }))
+	filter := m.filter // the user may edit it during the refresh
+	refresh := func() tea.Msg { return m.refresh(filter) }
+	return tea.Batch(refresh, tea.Tick(responseTimeout, func(time.Time) tea.Msg { return timeoutMsg{look} }))
 }
 
-func (m *model) refresh() tea.Msg {
-	s, err := m.fetch(m.shown)
+func (m *model) refresh(filter string) tea.Msg {
+	s, err := m.fetch(m.shown, filter)
 	return snapshotMsg{s, err}
 }
 
@@ -218,7 +220,7 @@ func (m *model) totals() string {
 // nodes returns the nodes that match the filter, sorted.
 func (m *model) nodes() []api.Peer {
 	out := slices.DeleteFunc(slices.Clone(m.shown.Nodes), func(p api.Peer) bool {
-		return !m.matches(p.Name, p.ID.String(), string(p.State), strings.Join(p.Labels, " "))
+		return !matches(m.filter, p.Name, p.ID.String(), string(p.State), strings.Join(p.Labels, " "))
 	})
 	sorting.StableBy(out, func(p, q api.Peer) int {
 		if render.Offline(p) != render.Offline(q) { // online nodes come first
@@ -236,6 +238,10 @@ func (m *model) nodes() []api.Peer {
 	return out
 }
 
-func (m *model) matches(texts ...string) bool {
-	return strings.Contains(strings.ToLower(strings.Join(texts, "\n")), strings.ToLower(m.filter))
+func matches(filter string, texts ...string) bool {
+	return strings.Contains(strings.ToLower(strings.Join(texts, "\n")), strings.ToLower(filter))
+}
+
+func jobMatches(filter string, j api.JobStatus) bool {
+	return matches(filter, j.Job.String(), j.Name, string(j.State), render.Summarize(j).ShortState)
 }

@@ -2,6 +2,7 @@ package top
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"time"
 
@@ -13,8 +14,9 @@ import (
 // scriptsTimeout bounds the time that a refresh spends on running scripts.
 const scriptsTimeout = 2 * time.Second
 
-// addScripts sets s.Scripts. It reuses those of the previous snapshot, which may be nil, while they are recent.
-func (s *Snapshot) addScripts(ctx context.Context, source overview.ScriptSource, before *Snapshot) {
+// addScripts sets s.Scripts for the jobs that match a filter. It reuses those of the previous snapshot, which may be
+// nil, while they are recent.
+func (s *Snapshot) addScripts(ctx context.Context, source overview.ScriptSource, before *Snapshot, filter string) {
 	if before == nil {
 		before = &Snapshot{}
 	}
@@ -26,7 +28,8 @@ func (s *Snapshot) addScripts(ctx context.Context, source overview.ScriptSource,
 
 	ctx, cancel := context.WithTimeout(ctx, scriptsTimeout)
 	defer cancel()
-	jobs := overview.Watched(s.Jobs)
+	isHidden := func(j api.JobStatus) bool { return !jobMatches(filter, j) }
+	jobs := overview.Watched(slices.DeleteFunc(slices.Clone(s.Jobs), isHidden))
 	scripts := make([]overview.Script, len(jobs))
 	var reads sync.WaitGroup
 	for i, job := range jobs {
@@ -46,13 +49,12 @@ func (s *Snapshot) addScripts(ctx context.Context, source overview.ScriptSource,
 // scriptNotes describes a single script that has started. It repeats the owner and the node, because a narrow
 // screen lacks their columns.
 func (d describer) scriptNotes(j api.JobStatus) (notes []note) {
-	hasStarted := j.Running > 0 || j.CommandsDone > 0
-	if !overview.IsOneScript(j) || !hasStarted || j.State.Ended() {
+	if !overview.InProgress(j) {
 		return nil
 	}
 	script := d.scripts[j.Job.String()]
 	if script.LastLine != "" {
-		notes = append(notes, note{text: "last line: " + script.LastLine})
+		notes = append(notes, note{text: "last line: " + script.LastLine, routine: true})
 	}
 
 	text := overview.Phase(j)
@@ -65,5 +67,5 @@ func (d describer) scriptNotes(j api.JobStatus) (notes []note) {
 	} else if script.HasCheckpoint {
 		text += "; has a checkpoint"
 	}
-	return append(notes, note{text: text})
+	return append(notes, note{text: text, routine: true})
 }

@@ -33,14 +33,19 @@ func (f *fakeScripts) LastCheckpoint(context.Context, protocol.CID, string) (tim
 	return f.saved, true, f.err
 }
 
-func TestRunningScripts(t *testing.T) {
+func runningScripts(count int) Snapshot {
 	s := Snapshot{At: time.Now(), Nodes: []api.Peer{{ID: "1", Name: "laptop"}, {ID: "2", Name: "box"}}}
-	for i := range 20 {
+	for i := range count {
 		s.Jobs = append(s.Jobs, api.JobStatus{
 			Job: protocol.NewCID(protocol.CodecRaw, fmt.Append(nil, i)), State: protocol.StateRunning, Running: 1,
 			Policy: protocol.Policy{Script: true}, Commands: true, Parts: 1, Submitter: "1", Nodes: []peer.ID{"2"},
 		})
 	}
+	return s
+}
+
+func TestRunningScripts(t *testing.T) {
+	s := runningScripts(20)
 	source := &fakeScripts{saved: s.At.Add(-time.Minute)}
 	for _, step := range []struct {
 		after time.Duration
@@ -50,7 +55,7 @@ func TestRunningScripts(t *testing.T) {
 		before := s
 		s.At = s.At.Add(step.after)
 		source.err = step.err
-		s.addScripts(t.Context(), source, &before)
+		s.addScripts(t.Context(), source, &before, "")
 		if got := source.reads.Load(); got != step.reads {
 			t.Errorf("got %d reads, want %d", got, step.reads)
 		}
@@ -61,5 +66,26 @@ func TestRunningScripts(t *testing.T) {
 				t.Errorf("%q is missing in\n%s", want, text)
 			}
 		}
+	}
+}
+
+func TestReasonToWaitPrecedesLastLines(t *testing.T) {
+	s := runningScripts(5)
+	s.Jobs = append(s.Jobs, api.JobStatus{Job: protocol.NewCID(protocol.CodecRaw, nil), State: protocol.StatePending, Waiting: "no GPU is free"})
+	s.addScripts(t.Context(), &fakeScripts{}, nil, "")
+
+	text := strings.Join((&model{shown: &s, width: 80}).tables(16), "\n")
+	if !strings.Contains(text, "waiting: no GPU is free") || strings.Count(text, "last line") != 2 {
+		t.Errorf("want the reason and two last lines in\n%s", text)
+	}
+}
+
+func TestFilterSelectsTheWatchedScripts(t *testing.T) {
+	s := runningScripts(20)
+	oldest := &s.Jobs[19]
+	oldest.Name = "oldest"
+	s.addScripts(t.Context(), &fakeScripts{}, nil, "OLDEST")
+	if len(s.Scripts) != 1 || s.Scripts[oldest.Job.String()].LastLine != "epoch 2" {
+		t.Errorf("got %v", s.Scripts)
 	}
 }

@@ -39,8 +39,9 @@ type entry struct {
 
 // note is a remark that spans all columns.
 type note struct {
-	text   string
-	failed bool // it is red
+	text    string
+	failed  bool // it is red
+	routine bool // it reports progress, and gives way to the notes that explain a wait or a failure
 }
 
 // table fits entries to a screen.
@@ -92,7 +93,8 @@ func (t table) lines(height int) []string {
 }
 
 // choose returns the first entries, with those of their notes that fit into room lines. Lines go first to the rows
-// that have not ended, then to their first notes, then to the ended rows with theirs, and last to further notes.
+// that have not ended, then to their first notes, routine ones last, then to the ended rows with theirs, and last to
+// further notes.
 func (t table) choose(room int) (shown []entry) {
 	addRow := func(e entry) {
 		e.notes = nil
@@ -121,7 +123,13 @@ func (t table) choose(room int) (shown []entry) {
 			addRow(e)
 		}
 	}
-	addNoteToEach()
+	for _, routine := range []bool{false, true} {
+		for i := range shown {
+			if notes := t.entries[i].notes; len(notes) > 0 && notes[0].routine == routine {
+				addNote(i)
+			}
+		}
+	}
 	for _, e := range t.entries {
 		if e.ended && room > 0 {
 			addRow(e)

@@ -34,7 +34,9 @@ const (
 // Run shows the interactive screen until the user quits or ctx is done. Program is how the user runs meshnode
 // for this node.
 func Run(ctx context.Context, c *localapi.Client, program string) error {
-	fetch := func(before *Snapshot) (*Snapshot, error) { return takeSnapshot(ctx, c, before, JobsShown) }
+	fetch := func(before *Snapshot, filter string) (*Snapshot, error) {
+		return takeSnapshot(ctx, c, before, JobsShown, filter)
+	}
 	m := &model{color: true, program: program, fetch: fetch}
 	_, err := tea.NewProgram(m, tea.WithContext(ctx), tea.WithoutSignalHandler()).Run()
 	if errors.Is(err, tea.ErrProgramKilled) && ctx.Err() != nil {
@@ -46,14 +48,14 @@ func Run(ctx context.Context, c *localapi.Client, program string) error {
 // Measure returns one snapshot. It takes refreshInterval to measure the traffic rates. Limit is like JobsShown,
 // and 0 selects all jobs.
 func Measure(ctx context.Context, c *localapi.Client, limit int) (*Snapshot, error) {
-	before, err := takeSnapshot(ctx, c, nil, JobsShown)
+	before, err := takeSnapshot(ctx, c, nil, JobsShown, "")
 	if err != nil {
 		return nil, err
 	}
 	if !lifetime.Sleep(ctx, refreshInterval) {
 		return nil, context.Cause(ctx)
 	}
-	return takeSnapshot(ctx, c, before, limit)
+	return takeSnapshot(ctx, c, before, limit, "")
 }
 
 // Print writes a snapshot as plain text. Program is as for Run.
@@ -84,8 +86,8 @@ type Snapshot struct {
 	scriptsRead time.Time // when Scripts was last refreshed
 }
 
-// takeSnapshot takes a snapshot. It computes rates if before is not nil.
-func takeSnapshot(ctx context.Context, c *localapi.Client, before *Snapshot, limit int) (*Snapshot, error) {
+// takeSnapshot takes a snapshot. It computes rates if before is not nil. The filter selects the scripts to read.
+func takeSnapshot(ctx context.Context, c *localapi.Client, before *Snapshot, limit int, filter string) (*Snapshot, error) {
 	st, err := c.Status(ctx)
 	if err != nil {
 		return nil, err
@@ -116,7 +118,7 @@ func takeSnapshot(ctx context.Context, c *localapi.Client, before *Snapshot, lim
 	s.Nodes = render.PeersForJSON(peers)
 	s.Jobs = render.NonNil(jobs)
 	s.Failures = fetchFailures(ctx, c.Failures, jobs, failures)
-	s.addScripts(ctx, c, before)
+	s.addScripts(ctx, c, before, filter)
 	s.Activity, err = c.Activity(ctx)
 	return s, err
 }

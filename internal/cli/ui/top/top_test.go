@@ -43,9 +43,9 @@ func TestTop(t *testing.T) {
 	shot.Nodes[7].Name = "seven\x1b[2J\n"
 	shot.Jobs[0].State = protocol.StateFinal
 	shot.Nodes[39].FreeDisk = 0 // no load report yet
-	m := &model{fetch: func(*Snapshot) (*Snapshot, error) { return shot, nil }}
+	m := &model{fetch: func(*Snapshot, string) (*Snapshot, error) { return shot, nil }}
 	m.Update(tea.WindowSizeMsg{Width: 100, Height: 24})
-	m.Update(m.refresh())
+	m.Update(m.refresh(""))
 	screen := func() string {
 		t.Helper()
 		text := m.View().Content
@@ -87,11 +87,11 @@ func TestTop(t *testing.T) {
 	old := m.generation
 	m.Update(timeoutMsg{old})
 	shows("the node hangs", "node-00", "the node is not responding; last update at "+shot.At.Format(time.TimeOnly))
-	m.Update(m.refresh())
+	m.Update(m.refresh(""))
 	m.Update(timeoutMsg{old})
 	shows("it answers again", "!not responding")
-	m.fetch = func(*Snapshot) (*Snapshot, error) { return nil, errors.New("the node went away") }
-	m.Update(m.refresh())
+	m.fetch = func(*Snapshot, string) (*Snapshot, error) { return nil, errors.New("the node went away") }
+	m.Update(m.refresh(""))
 	shows("the node is gone", "node-00", "the node went away")
 	if _, quit := m.Update(tea.KeyPressMsg{Code: 'q', Text: "q"}); quit == nil {
 		t.Error("q did not quit")
