@@ -29,7 +29,7 @@ func newSecret(a *app) *cobra.Command {
 can run that job, and is redacted from the job's logs. A node that can run the job can read
 the secret, so choose the nodes with --require. See docs/reference/secrets.md.`,
 		example: `meshnode secret set API_TOKEN
-meshnode each --secret API_TOKEN './fetch.sh {}' ::: a b c
+meshnode each --secret API_TOKEN --file fetch.sh './fetch.sh {}' ::: a b c
 meshnode secret ls`,
 		subcommands: []*cobra.Command{newSecretSet(a), newSecretList(a), newSecretRemove(a)},
 	})
