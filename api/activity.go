@@ -56,6 +56,9 @@ type Usage struct {
 	CPU        float64 `json:"cpu"`
 	Memory     int64   `json:"memory"` // bytes
 	MemoryUsed int64   `json:"memory_used"`
+	// BusySlots counts the slots that tasks and calls take, which can be several for each. A member of an earlier
+	// release reports none.
+	BusySlots int `json:"busy_slots,omitempty"`
 }
 
 // MaxCommandFailures is the number of a job's failed commands that a node describes. Each costs a

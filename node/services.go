@@ -400,6 +400,7 @@ func (n *Node) openJobs() (err error) {
 	})
 	n.activity = activity.New(activity.Config{
 		Cluster: n.cluster, Pools: n.calls.Pools, FailedPools: n.calls.FailedPools, Ports: sshServer.Ports, Recorder: recorder,
+		BusySlots: n.engine.BusySlots,
 	})
 	n.maps = &mapfunc.Mesh{
 		Resolve: n.cluster.ResolveFunc, Open: n.calls.Open, Submit: n.submit.Submit, Jobs: n.jobs,

@@ -141,6 +141,9 @@ func jobFacts(st node.JobStatus, d render.Description, known render.Names) [][]s
 	for i, id := range st.Stewards {
 		rows.Add("steward "+strconv.Itoa(i), known.Of(id))
 	}
+	if overview.IsOneScript(st) && len(st.Nodes) > 0 { // the task that assembles its result would look like a second run
+		return rows
+	}
 	for _, id := range render.ByCount(st.Workers) {
 		rows.Add("worker", known.Of(id)+": "+render.Count(st.Workers[id], "task"))
 	}

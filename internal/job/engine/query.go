@@ -137,6 +137,12 @@ func (e *Engine) Stalled(ctx context.Context) (out []protocol.JobState) {
 	return out
 }
 
+// BusySlots returns the slots that this node's running tasks and calls take.
+func (e *Engine) BusySlots(ctx context.Context) (slots int) {
+	e.loop.do(ctx, func(time.Time) { slots = e.loop.worker.UsedSlots() })
+	return slots
+}
+
 // Results returns the roots of the results of ended jobs.
 func (e *Engine) Results(ctx context.Context) (roots []protocol.CID) {
 	ids, _ := e.IDs() // results that are not advertised are still found

@@ -43,6 +43,7 @@ type response struct {
 	FailedPools []pool   `cbor:"5,keyasint,omitempty"`
 	Ports       []port   `cbor:"6,keyasint,omitempty"`
 	History     *history `cbor:"7,keyasint,omitempty"` // nil if the member has not run the job
+	BusySlots   int      `cbor:"8,keyasint,omitempty"`
 }
 
 // pool is an api.Pool on the wire. It has an age instead of a time, because clocks differ.
@@ -90,6 +91,7 @@ func (p pool) decode(node peer.ID) api.Pool {
 // Bounded implements protocol.Answer.
 func (r response) Bounded() bool {
 	switch {
+	case r.BusySlots < 0:
 	case r.Usage != nil && !r.Usage.valid():
 	case r.History != nil && !r.History.valid():
 	case len(r.Pools) > maxPools || slices.ContainsFunc(r.Pools, pool.invalid):
@@ -106,6 +108,7 @@ type Config struct {
 	Cluster            *cluster.Cluster
 	Pools, FailedPools func() []api.Pool // if there are too many, the first ones are reported
 	Ports              func(ctx context.Context, member peer.ID) []api.Port
+	BusySlots          func(ctx context.Context) int
 	Recorder           *jobusage.Recorder // may be nil
 }
 
@@ -127,7 +130,7 @@ func (s *Service) serve(ctx context.Context, from peer.ID, q *request) (*respons
 		return s.serveHistory(q.Job), nil
 	}
 	return &response{
-		Usage: s.meter.measure(ctx), Ports: encodePorts(s.cfg.Ports(ctx, from)),
+		Usage: s.meter.measure(ctx), Ports: encodePorts(s.cfg.Ports(ctx, from)), BusySlots: s.cfg.BusySlots(ctx),
 		Pools: encodePools(s.cfg.Pools(), from), FailedPools: encodePools(s.cfg.FailedPools(), from),
 	}, nil
 }
@@ -172,6 +175,9 @@ func (r *response) addTo(all *api.Activity, from peer.ID) {
 		all.Ports = append(all.Ports, p.decode(from))
 	}
 	if u := r.Usage; u != nil {
-		all.Usage = append(all.Usage, api.Usage{Node: from, CPUs: u.CPUs, CPU: float64(u.Permille) / 1000, Memory: u.Memory, MemoryUsed: u.MemoryUsed})
+		all.Usage = append(all.Usage, api.Usage{
+			Node: from, CPUs: u.CPUs, CPU: float64(u.Permille) / 1000, Memory: u.Memory, MemoryUsed: u.MemoryUsed,
+			BusySlots: r.BusySlots,
+		})
 	}
 }

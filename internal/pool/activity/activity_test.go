@@ -29,6 +29,7 @@ func TestResponsesOutOfBoundsAreRefused(t *testing.T) {
 		"code as a task":      {Ports: []port{{Job: job, Task: "0/0; reboot", Port: 80}}},
 		"points without time": {History: &history{Step: time.Second, Points: make([]point, 2)}},
 		"more than full load": {Usage: &usage{CPUs: 1, Permille: 1001}},
+		"negative slots":      {BusySlots: -1},
 		"too much memory":     {Usage: &usage{CPUs: 1, Memory: 1, MemoryUsed: 2}},
 	} {
 		if _, err := activityCall.DecodeAnswer(protocol.Encode(r)); err == nil {
@@ -41,6 +42,7 @@ func TestOnlyItsOwnNodeLearnsAPoolsError(t *testing.T) {
 	const text = "KeyError: 'hunter2'"
 	pools := func() []api.Pool { return []api.Pool{{Node: "own", Failed: 2, Error: text}} }
 	s := &Service{cfg: Config{Pools: pools, FailedPools: pools, Ports: func(context.Context, peer.ID) []api.Port { return nil }}}
+	s.cfg.BusySlots = func(context.Context) int { return 0 }
 	for member, want := range map[peer.ID]string{"own": text, "other": ""} {
 		r, err := s.serve(t.Context(), member, &request{})
 		if err != nil {

@@ -122,7 +122,7 @@ func (w *Worker) grant(now time.Time) []effect.Effect {
 	if w.paused {
 		return nil
 	}
-	granted := w.calls.grant(now, w.slots-w.usedSlots(), w.preempt.keptSlots())
+	granted := w.calls.grant(now, w.slots-w.UsedSlots(), w.preempt.keptSlots())
 	w.preempt.reused(len(granted))
 	return granted
 }

@@ -84,7 +84,7 @@ func (p *preemption) inUse() bool {
 // slot, which ends soon.
 func (p *preemption) cleared() vacancy {
 	w := p.w
-	v := vacancy{w.pool.Clone(), w.slots - w.usedSlots()}
+	v := vacancy{w.pool.Clone(), w.slots - w.UsedSlots()}
 	spareInUse := v.cores < 0
 	for i := range w.running {
 		x := &w.running[i]

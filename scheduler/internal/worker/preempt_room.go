@@ -103,7 +103,7 @@ func (p *preemption) advance() (alloc.Grant, bool) {
 		return alloc.Grant{}, false
 	}
 	_, tasks := p.wanted()
-	rest := vacancy{w.pool.Clone(), w.slots - w.usedSlots()}
+	rest := vacancy{w.pool.Clone(), w.slots - w.UsedSlots()}
 	for i := range w.queue {
 		x := &w.queue[i]
 		if !slices.Contains(tasks, x) {

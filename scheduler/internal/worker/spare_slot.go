@@ -18,7 +18,7 @@ func (w *Worker) hasSpareSlot() bool {
 			return false
 		}
 	}
-	return w.usedSlots() > 0
+	return w.UsedSlots() > 0
 }
 
 // advanceBuiltin moves the first task that can start in the spare slot to the head of the queue, and

@@ -113,7 +113,7 @@ type lifeline struct {
 
 // idle reports whether the queue is empty and a slot is free that no ticket has set aside.
 func (w *Worker) idle() bool {
-	if len(w.queue) > 0 || w.usedSlots() >= w.slots || w.reserved.slots() > 0 {
+	if len(w.queue) > 0 || w.UsedSlots() >= w.slots || w.reserved.slots() > 0 {
 		return false
 	}
 	return !w.waitlist.slotsHeld
@@ -137,7 +137,7 @@ func (w *Worker) Tick(now time.Time, self peer.ID, nodes []member.Node, has prot
 	if victim == nil {
 		return out
 	}
-	return append(out, w.thief.ask(now, victim, w.slots-w.usedSlots(), has))
+	return append(out, w.thief.ask(now, victim, w.slots-w.UsedSlots(), has))
 }
 
 // addLifeline records that this worker has registered with a victim.

@@ -254,10 +254,11 @@ func (w *Worker) ahead(now time.Time, t *protocol.Turn) (cores int, start time.D
 
 // Free returns the slots and memory that running tasks and calls do not use.
 func (w *Worker) Free() protocol.Needs {
-	return protocol.Needs{Cores: max(0, w.slots-w.usedSlots()), Memory: w.pool.FreeMemory()}
+	return protocol.Needs{Cores: max(0, w.slots-w.UsedSlots()), Memory: w.pool.FreeMemory()}
 }
 
-func (w *Worker) usedSlots() int {
+// UsedSlots returns the slots that running tasks and calls take.
+func (w *Worker) UsedSlots() int {
 	cores := w.CallSlots()
 	for i := range w.running {
 		cores += w.running[i].cores(w.slots)
@@ -350,7 +351,7 @@ func (w *Worker) tasksOf(job protocol.CID) map[protocol.Key]bool {
 // after a late award or a steal, goes back to its coordinator.
 func (w *Worker) fill(now time.Time) []effect.Effect {
 	out := append(w.seats.sweep(now), w.grant(now)...)
-	cores := w.usedSlots()
+	cores := w.UsedSlots()
 	var back returns
 	for len(w.queue) > 0 && len(w.ending) < maxEnding {
 		next := w.queue[0]

@@ -158,7 +158,8 @@ func (m *model) nodeEntries() (entries []entry) {
 				cpu, memory = fmt.Sprintf("%.0f%%", 100*u.CPU), quantity.FormatBytes(u.MemoryUsed)+"/"+quantity.FormatBytes(u.Memory)
 			}
 			copy(cells[2:], []string{
-				fmt.Sprintf("%d/%d", p.Running, p.Slots), fmt.Sprint(p.Queued), cpu, memory, render.GPUs(p), render.FreeDisk(p), render.Latency(p),
+				fmt.Sprintf("%d/%d", m.shown.busySlots(p), p.Slots), fmt.Sprint(p.Queued), cpu, memory,
+				render.GPUs(p), render.FreeDisk(p), render.Latency(p),
 			})
 		}
 		entries = append(entries, entry{cells: cells})

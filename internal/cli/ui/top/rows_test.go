@@ -128,7 +128,7 @@ func TestLowScreenShowsAJob(t *testing.T) {
 func TestFailedPoolOfAnotherNode(t *testing.T) {
 	d := describer{names: render.Names{"other": "box"}}
 	notes := d.pool(api.Pool{Node: "other", Failed: 2}).notes
-	if want := []note{{"2 calls failed: run top on box to see why", true}}; !slices.Equal(notes, want) {
+	if want := []note{{text: "2 calls failed: run top on box to see why", failed: true}}; !slices.Equal(notes, want) {
 		t.Errorf("got %v", notes)
 	}
 }
@@ -139,7 +139,10 @@ func TestFailureNamesOneNode(t *testing.T) {
 		{Worker: "first", Command: "train", Reason: "rank 1 on node b: exit status 3", NamesNode: true},
 		{Worker: "first", Command: "train", Reason: "rank deficient"},
 	}}}
-	want := []note{{"failed: train (rank 1 on node b: exit status 3)", true}, {"failed on a: train (rank deficient)", true}}
+	want := []note{
+		{text: "failed: train (rank 1 on node b: exit status 3)", failed: true},
+		{text: "failed on a: train (rank deficient)", failed: true},
+	}
 	if notes := d.failureNotes(j); !slices.Equal(notes, want) {
 		t.Errorf("got %v", notes)
 	}

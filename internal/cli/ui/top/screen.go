@@ -200,16 +200,19 @@ func (m *model) tables(height int) []string {
 // totals returns the first line.
 func (m *model) totals() string {
 	s := m.shown
-	var slots, running, queued, up int
+	var slots, busy, queued, up int
 	for _, p := range s.Nodes {
 		if !render.Offline(p) && p.State != api.Older {
-			up, slots, running, queued = up+1, slots+p.Slots, running+p.Running, queued+p.Queued
+			up++
+			slots += p.Slots
+			busy += s.busySlots(p)
+			queued += p.Queued
 		}
 	}
 	for _, st := range s.Jobs {
 		queued += overview.UnassignedTasks(st)
 	}
-	load := fmt.Sprintf("%s up, %d of %s busy, %d queued; ", render.Count(up, "node"), running, render.Count(slots, "slot"), queued)
+	load := fmt.Sprintf("%s up, %d of %s busy, %d queued; ", render.Count(up, "node"), busy, render.Count(slots, "slot"), queued)
 	in, out := quantity.FormatBytes(int64(s.ReceivedRate)), quantity.FormatBytes(int64(s.SentRate))
 	if line := load + fmt.Sprintf("this node receives %s/s and sends %s/s", in, out); len(line) <= m.width {
 		return line

@@ -89,3 +89,17 @@ func TestFilterSelectsTheWatchedScripts(t *testing.T) {
 		t.Errorf("got %v", s.Scripts)
 	}
 }
+
+func TestWideScriptCountsAllItsSlots(t *testing.T) {
+	s := Snapshot{Nodes: []api.Peer{
+		{ID: "new", State: api.Alive, Slots: 20, Running: 1},
+		{ID: "old", State: api.Alive, Slots: 4, Running: 2},
+	}}
+	s.Usage = []api.Usage{{Node: "new", BusySlots: 16}, {Node: "old"}}
+	text := strings.Join((&model{shown: &s, width: 80}).tables(100), "\n")
+	for _, want := range []string{"18 of 24 slots busy", "16/20", "2/4"} {
+		if !strings.Contains(text, want) {
+			t.Errorf("%q is missing in\n%s", want, text)
+		}
+	}
+}

@@ -123,6 +123,16 @@ func takeSnapshot(ctx context.Context, c *localapi.Client, before *Snapshot, lim
 	return s, err
 }
 
+// busySlots returns the slots that a member's tasks take. If it has not told, each task counts as one.
+func (s *Snapshot) busySlots(p api.Peer) int {
+	for _, u := range s.Usage {
+		if u.Node == p.ID && u.BusySlots > 0 {
+			return u.BusySlots
+		}
+	}
+	return p.Running
+}
+
 // counterDelta returns the growth of a counter that resets to 0 when the node restarts.
 func counterDelta(before, after int64) int64 {
 	if after < before {

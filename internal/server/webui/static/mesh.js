@@ -97,10 +97,11 @@ function nodeCard(p, now, act, usage) {
   if (p.state === 'dead') state = 'dead';
   if (p.state === 'older') state = 'older release: update it';
   if (state && since >= 1000 && !alive) state += ', for ' + span(since - (since % 1000));
-  const load = p.running + ' of ' + count(p.slots, 'slot') + ' busy' + (p.queued ? ', ' + p.queued + ' queued' : '');
+  const busy = usage?.find((u) => u.node === p.id)?.busy_slots || p.running;
+  const load = busy + ' of ' + count(p.slots, 'slot') + ' busy' + (p.queued ? ', ' + p.queued + ' queued' : '');
   return h('li', { key: p.id, class: 'node ' + (alive ? (p.paused ? 'paused' : p.running ? 'busy' : 'idle') : 'gone') },
     h('div', { class: 'who' }, h('button', { class: 'link', title: 'Show details', onclick: () => act.node(p) }, name(p.name || shortID(p.id))), state && h('span', { class: 'state' }, state)),
-    alive && slots(p),
+    alive && slots(p, busy),
     h('div', { class: 'facts' },
       alive ? h('span', null, load) : h('span', null, 'it gets no tasks'),
       alive && h('span', null, bytes(p.bytes) + ' stored', p.latency > 0 && ' · ' + span(p.latency * 1000) + ' latency')),
@@ -124,12 +125,12 @@ export function nodeView(p, close) {
 }
 
 // slots draws what runs and what waits; the words below say the same.
-function slots(p) {
+function slots(p, busy) {
   if (p.slots > maxSlots) {
-    return h('div', { class: 'bar', 'aria-hidden': 'true' }, h('i', { class: 'running', style: { width: percent(p.running, p.slots) + '%' } }));
+    return h('div', { class: 'bar', 'aria-hidden': 'true' }, h('i', { class: 'running', style: { width: percent(busy, p.slots) + '%' } }));
   }
   const cells = [];
-  for (let i = 0; i < p.slots; i++) cells.push(h('i', { class: i < p.running ? 'on' : '' }));
+  for (let i = 0; i < p.slots; i++) cells.push(h('i', { class: i < busy ? 'on' : '' }));
   for (let i = 0; i < Math.min(p.queued, maxSlots - p.slots); i++) cells.push(h('i', { class: 'next' }));
   return h('div', { class: 'slots', 'aria-hidden': 'true' }, cells);
 }
