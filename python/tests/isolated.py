@@ -45,13 +45,25 @@ class ProgramTest(unittest.TestCase):
         for package in (meshnode, cloudpickle):
             (self.caller / package.__name__).symlink_to(Path(str(package.__file__)).parent)
 
+    def path_without_uv(self) -> str:
+        """Returns PATH without the developer's uv, so that a program has one only if its test provides it."""
+        directories = os.get_exec_path()
+        for i, directory in enumerate(directories):
+            if not os.path.exists(os.path.join(directory, "uv")):
+                continue
+            directories[i] = tempfile.mkdtemp(dir=self.home)
+            for program in Path(directory).absolute().iterdir():
+                if program.name != "uv":
+                    Path(directories[i], program.name).symlink_to(program)
+        return os.pathsep.join(directories)
+
     def run_program(self, source: str) -> tuple[list[str], list[str]]:
         """Returns the lines of the program's standard output and standard error."""
         environment = {
-            "PATH": os.environ["PATH"],
+            "PATH": self.path_without_uv(),
             "MESHNODE_DIR": self.node_folder,
             "XDG_CACHE_HOME": str(self.home / "cache"),
-            "UV_OFFLINE": "1",  # PATH may have uv, and a public index may have the names of the fake packages
+            "UV_OFFLINE": "1",  # a public index may have the names of the fake packages
             "PYTHONDONTWRITEBYTECODE": "1",
         }
         (self.home / "project").mkdir(exist_ok=True)
