@@ -50,7 +50,10 @@ type process struct {
 
 	copying [2]sync.Mutex // for a script, guards the reading of outs; see flush.go
 
-	started  time.Time
+	// The command began to run between these times, which can be far apart on a busy machine.
+	launching time.Time
+	started   time.Time
+
 	direct   bool              // the program was started without the shell
 	box      *sandbox.Box      // nil without a sandbox
 	denials  *denials          // nil without a sandbox
@@ -83,6 +86,7 @@ func (h *handler) startCommand(t *task, what shell) (*process, error) {
 	defer h.mu.Unlock()
 	var launched *exec.Cmd // unlike c.cmd, never the process that only prepares its places
 	launch := func(cmd *exec.Cmd) error {
+		c.launching = time.Now()
 		c.cmd, launched = cmd, cmd
 		cmd.Stdin, cmd.Stdout, cmd.Stderr = theirs[0], theirs[1], theirs[2]
 		if what.terminal {

@@ -38,7 +38,7 @@ type termination struct {
 func (c *process) terminate() {
 	aborted := c.t.BeginGrace(c.grace)
 	signaledAt, _ := c.t.Signaled()
-	hasSignal := signaledAt.After(c.started)
+	hasSignal := signaledAt.After(c.launching) // only an earlier signal has certainly missed the command
 	if c.t.isScript() {
 		c.t.Notify(event{Kind: eventEnding, Terminated: !hasSignal, Grace: c.grace}.encode())
 	}
