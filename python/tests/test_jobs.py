@@ -39,18 +39,20 @@ class TestJobs(MeshTest):
                 if kind == 1: subprocess.run(["false", token], check=True)
                 if kind == 2: raise ValueError(token, threading.Lock())
                 if kind == 3: sys.exit(token)
+                colored = token.replace("-", chr(27) + "[31m-")
+                if kind == 4: raise Refused(colored, colored.encode())
                 return token, threading.Lock()
 
             os.environ["TOKEN"] = "not the secret of the node"
             with meshnode.Pool(secrets=["TOKEN"]) as pool:
                 print(set(pool.map(length, range(8))))
-            job = meshnode.submit(leak, range(5), name="secrets", secrets=["TOKEN"])
+            job = meshnode.submit(leak, range(6), name="secrets", secrets=["TOKEN"])
             errors = job.results(return_exceptions=True)
             print(type(errors[0]) is Refused, errors[0].args[1], errors[1].cmd)
             print([error for error in errors if "correct" in f"{error} {error.__cause__}"])
             print(list(job.retry(length).results()))
         """)
-        self.assertEqual(output, ["{13}", "True {'key': b'***'} ['false', '***']", "[]", "[13, 13, 13, 13, 13]"])
+        self.assertEqual(output, ["{13}", "True {'key': b'***'} ['false', '***']", "[]", "[13, 13, 13, 13, 13, 13]"])
         self.assertNotIn("correct", self.command("job", "result", "secrets").stdout)
 
     def test_a_thread_that_outlives_the_items_is_stopped_with_a_warning(self) -> None:

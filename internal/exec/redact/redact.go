@@ -5,7 +5,6 @@
 package redact
 
 import (
-	"bytes"
 	"io"
 	"slices"
 	"strings"
@@ -21,15 +20,15 @@ const minLine = 8
 
 // Writer replaces the given values in the data that passes through it. Its output does not depend
 // on how the data is divided into writes, because it holds back an ending that may be the start of
-// a value.
+// a value. It also finds a value that color codes interrupt, and keeps those codes.
 type Writer struct {
 	w        io.Writer
 	patterns [][]byte
 
-	mu      sync.Mutex
-	held    []byte
-	covered int  // the leading bytes of held that belong to a value that began before it
-	marked  bool // the last byte before held was redacted
+	mu     sync.Mutex
+	held   []byte // never begins inside a color code
+	hidden []bool // for each byte of held, whether it is known to belong to a value
+	marked bool   // the last byte before held was redacted
 }
 
 // NewWriter returns a Writer that writes to w. The caller must call Flush after the last write.
@@ -70,7 +69,8 @@ func (w *Writer) Write(p []byte) (int, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.held = append(w.held, p...)
-	if err := w.release(w.undecided()); err != nil {
+	w.hidden = append(w.hidden, make([]bool, len(p))...)
+	if err := w.release(w.scan()); err != nil {
 		return 0, err
 	}
 	return len(p), nil
@@ -90,49 +90,32 @@ func (w *Writer) Holding() bool {
 	return len(w.held) > 0
 }
 
-// undecided returns the offset of the longest ending of held that more data could complete to a
-// value.
-func (w *Writer) undecided() int {
-	offset := len(w.held)
-	for _, p := range w.patterns {
-		for i := max(0, len(w.held)-len(p)+1); i < offset; i++ {
-			if w.held[i] == p[0] && bytes.HasPrefix(p, w.held[i:]) {
-				offset = i
-			}
+// scan marks the held bytes that belong to a value. It returns how many of the held bytes no further data can change.
+func (w *Writer) scan() (decided int) {
+	decided = len(w.held)
+	for _, v := range views(w.held) {
+		for _, p := range w.patterns {
+			v.hide(p, w.hidden)
+			decided = min(decided, v.undecided(p))
 		}
 	}
-	return offset
+	return outsideCode(w.held, decided)
 }
 
 // release writes the first n held bytes.
 func (w *Writer) release(n int) error {
-	if n == 0 {
-		return nil
-	}
-	// Values may overlap, so every byte that belongs to any occurrence is redacted.
-	ends := make([]int32, n) // the end of the longest value that begins at each offset
-	for _, p := range w.patterns {
-		for from := 0; from < n; from++ {
-			i := bytes.Index(w.held[from:], p)
-			if from += i; i < 0 || from >= n {
-				break
-			}
-			ends[from] = max(ends[from], int32(from+len(p)))
-		}
-	}
 	out := make([]byte, 0, n)
 	for i, b := range w.held[:n] {
-		w.covered = max(w.covered, int(ends[i]))
 		switch {
-		case i >= w.covered:
+		case !w.hidden[i]:
 			out = append(out, b)
 		case !w.marked:
 			out = append(out, Mark...)
 		}
-		w.marked = i < w.covered
+		w.marked = w.hidden[i]
 	}
 	w.held = slices.Delete(w.held, 0, n)
-	w.covered = max(0, w.covered-n)
+	w.hidden = slices.Delete(w.hidden, 0, n)
 	if len(out) == 0 {
 		return nil
 	}

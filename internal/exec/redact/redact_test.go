@@ -1,11 +1,13 @@
 package redact
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
 	"pgregory.net/rapid"
 
+	"github.com/meshnode/meshnode/internal/base/termtext"
 	_ "github.com/meshnode/meshnode/internal/testkit/needs/needstest"
 )
 
@@ -20,6 +22,9 @@ func TestString(t *testing.T) {
 		{"one value inside another", "token-long token", "*** ***", []string{"token", "token-long"}},
 		{"only a prefix", "a hunt", "a hunt", []string{"hunter2"}},
 		{"trimmed by the shell", "key=hunter2;", "key=***;", []string{"hunter2\n"}},
+		{"highlighted by grep", "\x1b[01;31m\x1b[Khunt\x1b[m\x1b[Ker2!", "\x1b[01;31m\x1b[K***\x1b[m\x1b[K***!", []string{"hunter2"}},
+		{"a colored prefix", "hun\x1b[1mted\x1b[", "hun\x1b[1mted\x1b[", []string{"hunter2"}},
+		{"after a broken color code", "\x1b[1marker", "\x1b[***", []string{"1marker"}},
 		{"indented lines", "> {\n> first-line\n> second-line\n", "> {\n> ***\n> ***\n", []string{"{\nfirst-line\nsecond-line\n}"}},
 	} {
 		if got := String(c.text, c.values); got != c.want {
@@ -68,4 +73,54 @@ func TestAnyChunks(t *testing.T) {
 			t.Fatalf("got %q, want %q", got.String(), want.String())
 		}
 	})
+}
+
+func TestColoredOutputInAnyChunks(t *testing.T) {
+	pieces := []string{"a", "m", "1", "\x1b", "[", "\x1b[1m", "\x1b[K"}
+	rapid.Check(t, func(t *rapid.T) {
+		values := rapid.SliceOfN(rapid.StringMatching(`[am1]{1,4}`), 1, 3).Draw(t, "values")
+		text := strings.Join(rapid.SliceOfN(rapid.SampledFrom(pieces), 10, 60).Draw(t, "text"), "")
+		var got strings.Builder
+		w := NewWriter(&got, values)
+		for chunk := range slices.Chunk([]byte(text), rapid.IntRange(1, 7).Draw(t, "size")) {
+			if _, err := w.Write(chunk); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if err := w.Flush(); err != nil {
+			t.Fatal(err)
+		}
+
+		if want := String(text, values); got.String() != want {
+			t.Fatalf("got %q in chunks, and %q at once", got.String(), want)
+		}
+		for _, v := range values {
+			if strings.Contains(got.String(), v) {
+				t.Fatalf("%q has the value %q", got.String(), v)
+			}
+		}
+	})
+}
+
+func TestColorsDoNotRevealAValue(t *testing.T) {
+	const value = "hunter2"
+	codes := rapid.SampledFrom([]string{"", "\x1b[m", "\x1b[38;2;255;0;0m", "\x1b[01;31m\x1b[K"})
+	rapid.Check(t, func(t *rapid.T) {
+		var text strings.Builder
+		for _, r := range "<" + value + ">" {
+			text.WriteString(codes.Draw(t, "code") + string(r))
+		}
+		shown := termtext.LastLine(String(text.String(), []string{value}))
+		if strings.ReplaceAll(shown, Mark, "") != "<>" {
+			t.Fatalf("%q is shown as %q", text.String(), shown)
+		}
+	})
+}
+
+func TestEndlessColorsAreNotHeldBack(t *testing.T) {
+	text := "hunt" + strings.Repeat("\x1b[m", maxColorBytes)
+	var out strings.Builder
+	if _, err := NewWriter(&out, []string{"hunter2"}).Write([]byte(text)); err != nil || out.String() != text {
+		t.Fatalf("wrote %d of %d bytes, %v", out.Len(), len(text), err)
+	}
 }

@@ -24,6 +24,9 @@ _MARK = "***"
 # The length from which one line of a multi-line value is redacted by itself.
 _MIN_LINE = 8
 
+# The sequences with which programs highlight text, also as repr and JSON quote them.
+_COLOR_CODE = re.compile(r"(?:\x1b|\\x1b|\\u001b)\[[0-9;:]{0,64}[mK]")
+
 
 class Secrets:
     """The values to remove."""
@@ -41,7 +44,14 @@ class Secrets:
         return cls(os.environ.get(name, "") for name in os.environ.get(NAMES, "").split(",") if name)
 
     def text(self, text: str) -> str:
-        return re.sub(self._pattern, _MARK, text) if self._pattern else text
+        """Returns text without the secrets. It also loses its colors if their codes interrupt a secret."""
+        if not self._pattern:
+            return text
+        text = re.sub(self._pattern, _MARK, text)
+        plain, codes = _COLOR_CODE.subn("", text)
+        if codes and re.search(self._pattern, plain):
+            return re.sub(self._pattern, _MARK, plain)
+        return text
 
     def summary(self, value: Any) -> str:
         """Describes a value. An abbreviation could contain part of a secret, which would not be recognized."""
@@ -73,8 +83,11 @@ class Secrets:
 
     def _redact(self, obj: Any) -> Any:
         """Returns obj itself unless it is a string or bytes with a secret."""
-        if type(obj) is str and re.search(self._pattern, obj):
-            return self.text(obj)
-        if type(obj) in (bytes, bytearray) and re.search(pattern := os.fsencode(self._pattern), obj):
-            return type(obj)(re.sub(pattern, _MARK.encode(), obj))
-        return obj
+        if type(obj) is str:
+            new = self.text(obj)
+        elif type(obj) in (bytes, bytearray):
+            text = os.fsdecode(bytes(obj))
+            new = type(obj)(os.fsencode(self.text(text)))
+        else:
+            return obj
+        return obj if new == obj else new
