@@ -86,13 +86,24 @@ func (d describer) job(j api.JobStatus) entry {
 	}
 	return entry{
 		cells: []string{
-			id, cmp.Or(j.Name, id), s.ShortState, s.Fraction, progress, fmt.Sprint(j.Running), fmt.Sprint(len(j.Workers)), elapsed,
+			id, cmp.Or(j.Name, id), s.ShortState, s.Fraction, progress, fmt.Sprint(j.Running), fmt.Sprint(workers(j)), elapsed,
 			d.names.Short(j.Submitter), render.JobWhere(j, d.names), render.JobRunTime(j),
 		},
 		notes:  d.notes(j, s),
 		failed: s.Troubled,
 		ended:  j.State.Ended(),
 	}
+}
+
+// workers counts the nodes that run a job's tasks or have completed some.
+func workers(j api.JobStatus) int {
+	count := len(j.Workers)
+	for _, node := range j.Nodes {
+		if _, counted := j.Workers[node]; !counted {
+			count++
+		}
+	}
+	return count
 }
 
 func (d describer) pool(p api.Pool) entry {

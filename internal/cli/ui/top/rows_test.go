@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/charmbracelet/x/ansi"
+	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
@@ -192,5 +193,12 @@ func TestFailureEndsWithWhatWasLeftOut(t *testing.T) {
 		if strings.Count(text, want) != 1 {
 			t.Errorf("want %q once in:\n%s", want, text)
 		}
+	}
+}
+
+func TestWorkersIncludeThoseThatHaveCompletedNothing(t *testing.T) {
+	j := api.JobStatus{Workers: map[peer.ID]int{"finished": 2, "both": 1}, Nodes: []peer.ID{"both", "starting"}}
+	if got := workers(j); got != 3 {
+		t.Errorf("counted %d workers, want 3", got)
 	}
 }
