@@ -145,12 +145,16 @@ func (t *claimTracker) finished(now time.Time, r *protocol.Receipt) (ended []cla
 
 // release tells the nodes that still hold a finished task that they need not run it. A failure
 // stops no run that may outlive it.
+//
+// The claim of a stopped run is dropped, because a recent one would fill its node's slot until the award's grace
+// ends. If the run lingers, the next heartbeat claims it again. A script keeps its claim while it shuts down.
 func (t *claimTracker) release(now time.Time, r *protocol.Receipt) []Effect {
 	if !t.plan.isDone(r.Task) {
 		return nil
 	}
 	var out []Effect
-	for _, c := range []claim{t.primary.of[r.Task], t.backup.of[r.Task]} {
+	for _, claims := range []*claimIndex{t.primary, t.backup} {
+		c := claims.of[r.Task]
 		mayHaveBegun := c.running || t.plan.traits.Scripts // a script is awarded only if it can start at once
 		mayOutlive := mayHaveBegun && t.plan.keepsLiveRuns(r.Task) && !t.plan.succeeded(r.Task)
 		if c.by == "" || c.by == r.Worker || mayOutlive {
@@ -158,6 +162,9 @@ func (t *claimTracker) release(now time.Time, r *protocol.Receipt) []Effect {
 		}
 		t.history.note(now, protocol.Event{Kind: protocol.EventReleased, Tasks: []protocol.Key{r.Task}, Peer: c.by})
 		out = append(out, t.supersede(c.by, r.Task))
+		if !t.plan.traits.Scripts {
+			claims.drop(r.Task)
+		}
 	}
 	return out
 }

@@ -118,6 +118,31 @@ func TestSlowTaskRunsTwice(t *testing.T) {
 	}
 }
 
+// TestRunThatLostFreesItsSlot checks that a stopped run takes a slot only while its node still lists it.
+func TestRunThatLostFreesItsSlot(t *testing.T) {
+	for _, backupLoses := range []bool{true, false} {
+		s, now := aloneCoordinator(3, simManifest(2, 0, false))
+		s.Begin(now)
+		k := protocol.Key{}
+		winner, loser := s.cluster.live[0].ID, s.cluster.live[1].ID
+		s.claims.awarded(now, k, claim{by: winner}, !backupLoses)
+		s.claims.awarded(now, k, claim{by: loser}, backupLoses)
+		wantHeld := func(when string, want int) {
+			t.Helper()
+			if got := s.claims.perNode()[loser]; got != want {
+				t.Errorf("%s, the loser (backup: %v) holds %d tasks, want %d", when, backupLoses, got, want)
+			}
+		}
+
+		receive(s, now, k, winner, time.Millisecond)
+		wantHeld("after the receipt", 0)
+		s.Pinged(now, loser, 1, []protocol.Key{k}, 1)
+		wantHeld("while it is slow to stop", 1)
+		s.Pinged(now.Add(protocol.PingEvery), loser, 1, nil, 0)
+		wantHeld("once it has stopped", 0)
+	}
+}
+
 func receive(s *Steward, now time.Time, k protocol.Key, by peer.ID, took time.Duration) []Effect {
 	digest, _ := s.plan.InputsDigest(k)
 	r := &protocol.Receipt{Job: s.plan.Job, Task: k, Inputs: digest, Result: protocol.NewCID(protocol.CodecRaw, []byte(k.String())), Worker: by, Took: took}
