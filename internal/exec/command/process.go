@@ -86,7 +86,6 @@ func (h *handler) startCommand(t *task, what shell) (*process, error) {
 	defer h.mu.Unlock()
 	var launched *exec.Cmd // unlike c.cmd, never the process that only prepares its places
 	launch := func(cmd *exec.Cmd) error {
-		c.launching = time.Now()
 		c.cmd, launched = cmd, cmd
 		cmd.Stdin, cmd.Stdout, cmd.Stderr = theirs[0], theirs[1], theirs[2]
 		if what.terminal {

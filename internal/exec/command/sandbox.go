@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"time"
 
 	"github.com/meshnode/meshnode/internal/base/stream"
 	"github.com/meshnode/meshnode/internal/exec/sandbox"
@@ -77,6 +78,7 @@ func (h *handler) launch(c *process) (err error) {
 	t := c.t
 	if t.Sandbox == nil {
 		h.staging = t.layout.Staging
+		c.launching = time.Now()
 		return t.Cgroup.Start(func() (err error) {
 			c.cmd, t.placement, err = sandbox.StartPlaced(c.cmd, &t.layout)
 			return err
@@ -103,6 +105,7 @@ func (h *handler) launch(c *process) (err error) {
 		box.HandOver(h.dir.Destinations())
 	}
 	t.placement = box.Placement()
+	c.launching = time.Now()
 	return t.Cgroup.Start(func() error { return box.Start(c.cmd) })
 }
 
