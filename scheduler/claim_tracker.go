@@ -28,6 +28,7 @@ type claimTracker struct {
 	boots   map[peer.ID]uint64 // the boot ID in each node's last heartbeat
 	runs    map[peer.ID]int    // the running tasks in each node's last heartbeat
 	silent  map[peer.ID]bool   // offline nodes that keep their claims
+	losers  []peer.ID          // the nodes whose claims release has dropped
 	// doubted means that a script's claim has expired since a node last joined. This coordinator may have
 	// been the one that was cut off.
 	doubted bool
@@ -164,6 +165,7 @@ func (t *claimTracker) release(now time.Time, r *protocol.Receipt) []Effect {
 		out = append(out, t.supersede(c.by, r.Task))
 		if !t.plan.traits.Scripts {
 			claims.drop(r.Task)
+			t.losers = lists.AppendNew(t.losers, c.by)
 		}
 	}
 	return out

@@ -144,13 +144,14 @@ func (s *Steward) SetNodes(now time.Time, nodes []Node) []Effect {
 	return s.claims.nodesChanged(now, nodes, change)
 }
 
-// Involved returns the nodes that hold or have finished tasks of the job, or have reopened it. They must be
+// Involved returns the nodes that hold or have run tasks of the job, or have reopened it. They must be
 // told how it ended, so that they can forget it.
 func (s *Steward) Involved() []peer.ID {
 	workers := slices.Sorted(maps.Keys(s.plan.Ledger.workers()))
 	for _, f := range s.plan.Ledger.facts.job[protocol.Reopened] {
 		workers = lists.AppendNew(workers, f.open.By)
 	}
+	workers = lists.AppendNew(workers, s.claims.losers...)
 	return lists.AppendNew(workers, s.claims.holders()...)
 }
 

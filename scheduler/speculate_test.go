@@ -136,6 +136,9 @@ func TestRunThatLostFreesItsSlot(t *testing.T) {
 
 		receive(s, now, k, winner, time.Millisecond)
 		wantHeld("after the receipt", 0)
+		if !slices.Contains(s.Involved(), loser) {
+			t.Error("the loser would not learn of the job's end")
+		}
 		s.Pinged(now, loser, 1, []protocol.Key{k}, 1)
 		wantHeld("while it is slow to stop", 1)
 		s.Pinged(now.Add(protocol.PingEvery), loser, 1, nil, 0)
