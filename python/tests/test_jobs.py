@@ -17,8 +17,19 @@ from fake_packages import install
 from isolated import MeshTest
 
 from meshnode._client.connection import Connection
+from meshnode._jobs.redaction import Secrets
 
 FOREIGN = "cp{0}{1}-cp{0}{1}-manylinux_2_17_nosucharch".format(*sys.version_info)
+
+
+class TestRedaction(unittest.TestCase):
+    def test_only_the_colors_inside_a_secret_are_removed(self):
+        secrets = Secrets(["admin", "admin:hunter2"])
+        self.assertEqual(secrets.text("\x1b[1madmin:\x1b[31mhunter2\x1b[m!"), "\x1b[1m***\x1b[m!")
+
+    def test_bytes_need_not_be_text(self):
+        secrets = Secrets([os.fsdecode(b"hunter2\xc3")])
+        self.assertEqual(secrets.copy([b"hunter2\xc3\xa9", bytearray(b"\xffhunter2\xc3")]), [b"***\xa9", b"\xff***"])
 
 
 class TestJobs(MeshTest):

@@ -44,14 +44,7 @@ class Secrets:
         return cls(os.environ.get(name, "") for name in os.environ.get(NAMES, "").split(",") if name)
 
     def text(self, text: str) -> str:
-        """Returns text without the secrets. It also loses its colors if their codes interrupt a secret."""
-        if not self._pattern:
-            return text
-        text = re.sub(self._pattern, _MARK, text)
-        plain, codes = _COLOR_CODE.subn("", text)
-        if codes and re.search(self._pattern, plain):
-            return re.sub(self._pattern, _MARK, plain)
-        return text
+        return _hide(self._pattern, text) if self._pattern else text
 
     def summary(self, value: Any) -> str:
         """Describes a value. An abbreviation could contain part of a secret, which would not be recognized."""
@@ -86,8 +79,30 @@ class Secrets:
         if type(obj) is str:
             new = self.text(obj)
         elif type(obj) in (bytes, bytearray):
-            text = os.fsdecode(bytes(obj))
-            new = type(obj)(os.fsencode(self.text(text)))
+            pattern = os.fsencode(self._pattern).decode("latin-1")  # one character for each byte
+            text = _hide(pattern, obj.decode("latin-1"))
+            new = type(obj)(text, "latin-1")
         else:
             return obj
         return obj if new == obj else new
+
+
+def _hide(pattern: str, text: str) -> str:
+    """Replaces the matches of pattern, along with any color codes that interrupt them."""
+    codes = _COLOR_CODE.findall(text)
+    if not codes:
+        return re.sub(pattern, _MARK, text)
+
+    pieces = _COLOR_CODE.split(text)
+    inside: set[int] = set()  # the offsets in the plain text that divide a match
+    for match in re.finditer(pattern, "".join(pieces)):
+        inside.update(range(match.start() + 1, match.end()))
+
+    kept = []
+    offset = 0
+    for piece, code in zip(pieces, [*codes, ""]):
+        kept.append(piece)
+        offset += len(piece)
+        if offset not in inside:
+            kept.append(code)
+    return re.sub(pattern, _MARK, "".join(kept))
