@@ -92,7 +92,10 @@ func newSim(c scenario) *sim {
 }
 
 // simID returns the ID of a node, which is an identity multihash.
-func simID(index int) peer.ID { return peer.ID(fmt.Appendf([]byte{0, 2}, "%02d", index)) }
+func simID(index int) peer.ID {
+	digits := fmt.Sprintf("%02d", index)
+	return peer.ID(append([]byte{0, byte(len(digits))}, digits...))
+}
 
 // commit makes the job known to its coordinators, as a submission does.
 func (s *sim) commit() {
