@@ -46,7 +46,7 @@ func (n *Node) Tenants() *released.Set { return (*released.Set)(n.tenants) }
 // subprocesses returns what runs the modules and commands of tasks.
 func (n *Node) subprocesses() task.Subprocesses {
 	if shell := n.cfg.faults().Shell; shell != nil {
-		return command.SimulatedShell(shell)
+		return command.Simulator{Shell: shell, Dir: n.cfg.path(scratchDir)}
 	}
 	if n.cfg.Guests != nil {
 		return n.cfg.Guests.Pool

@@ -418,7 +418,8 @@ func (n *Node) openRanks(server *access.Server) error {
 	networks := ranknet.New(n.cluster, n.group)
 	n.ranks = ranks.New(ranks.Config{
 		Access: server, Run: n.runner.Run, Borrow: n.checkpoints.Borrow, Dir: dir, Logger: n.cfg.Logger,
-		Join: func(ctx context.Context, cfg ranknet.Config) (ranks.Network, error) { return networks.Join(ctx, cfg) },
+		NoSocket: n.cfg.faults().Shell != nil,
+		Join:     func(ctx context.Context, cfg ranknet.Config) (ranks.Network, error) { return networks.Join(ctx, cfg) },
 	})
 	n.ranks.Listen(n.cluster, n.group)
 	return nil

@@ -3,6 +3,7 @@ package testnet
 //lint:file-ignore SA1019 node.Config.Faults and node.Node.Kill are test hooks meant for this package
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -83,7 +84,8 @@ func (t *Net) launch(ctx context.Context, m *member, token string) error {
 
 func (t *Net) nodeConfig(m *member, token string) node.Config {
 	cfg := node.Config{
-		Dir: m.dir, Name: m.name, Listen: []string{m.host.Listen()}, Join: token, Region: t.Region(m.num), Slots: t.cfg.Slots,
+		Dir: m.dir, Name: m.name, Listen: []string{m.host.Listen()}, Join: token, Region: t.Region(m.num),
+		Slots:  cmp.Or(t.cfg.NodeSlots[m.num], t.cfg.Slots),
 		Labels: t.cfg.Labels[m.num], AllowExec: t.cfg.AllowExec, Funcs: t.cfg.Funcs, Guests: &released.Pool{Pool: t.subprocesses}, Testing: true, Quota: t.cfg.Quotas[m.num],
 		GPUs: t.cfg.GPUs[m.num], Portable: t.cfg.Portable[m.num],
 		Faults: &node.Faults{
@@ -94,6 +96,9 @@ func (t *Net) nodeConfig(m *member, token string) node.Config {
 
 			AwaitWake: func(ctx context.Context) { t.awaitWake(ctx, m) },
 		},
+	}
+	if funcs, ok := t.cfg.NodeFuncs[m.num]; ok {
+		cfg.Funcs = funcs
 	}
 	if t.cfg.Shell != nil {
 		cfg.Faults.Shell = func(ctx context.Context, command string, stdout io.Writer) int {

@@ -80,9 +80,15 @@ type Config struct {
 	Quotas    map[int]int64          // maximum bytes of blocks by node index; default: no quota
 	Portable  map[int]bool           // the nodes that are portable, as laptops are, by node index; default: none
 	Builds    map[int]string         // build hash (16 hexadecimal digits) that a node reports instead of its own
+	NodeSlots map[int]int            // by node index; default: Slots
+	// NodeFuncs replaces Funcs for some nodes, by node index.
+	NodeFuncs map[int]map[string]node.Func
+	// Absent lists the nodes that Start leaves out, by node index. Restart with LoseDisk makes one join. Node 0
+	// must not be absent.
+	Absent map[int]bool
 	// Shell, if set, runs scripts and the commands of "meshnode each" for node i instead of a subprocess, for which
 	// virtual time cannot wait. It returns the exit status, and must return when ctx is done. It needs AllowExec.
-	// The commands must have no files or input, and the nodes run no other commands and no WebAssembly.
+	// The commands have no standard input, and the nodes run no other commands and no WebAssembly.
 	Shell func(ctx context.Context, i int, command string, stdout io.Writer) (status int)
 	// Logger returns the logger for node i. By default, nodes do not log.
 	Logger func(i int) *slog.Logger
@@ -128,6 +134,9 @@ func (c Config) validate() error {
 	if c.Regions < 1 || c.Regions > min(c.Nodes, protocol.MaxRegions) || ceilDiv(c.Nodes, c.Regions) > MaxRegionNodes {
 		return fmt.Errorf("a testnet of %d nodes in %d regions: a region must have 1 to %d nodes, and a mesh at most %d regions",
 			c.Nodes, c.Regions, MaxRegionNodes, protocol.MaxRegions)
+	}
+	if c.Absent[0] {
+		return errors.New("node 0 founds a testnet, so it must not be absent")
 	}
 	if c.Bad < 0 || c.Bad > c.Nodes {
 		return fmt.Errorf("a testnet of %d nodes cannot have %d bad nodes", c.Nodes, c.Bad)
@@ -241,7 +250,13 @@ func (t *Net) startAll(ctx context.Context) error {
 	if err := t.startRange(ctx, 1, regions, func(int) int { return 0 }); err != nil {
 		return err
 	}
-	if err := t.startRange(ctx, regions, t.cfg.Nodes, func(i int) int { return i % regions }); err != nil {
+	inviter := func(i int) int {
+		if t.cfg.Absent[i%regions] {
+			return 0
+		}
+		return i % regions
+	}
+	if err := t.startRange(ctx, regions, t.cfg.Nodes, inviter); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, convergeTimeout)
@@ -253,6 +268,9 @@ func (t *Net) startAll(ctx context.Context) error {
 func (t *Net) startRange(ctx context.Context, from, to int, inviter func(i int) int) error {
 	errs := make([]error, t.cfg.Nodes)
 	fanout.Each(startConcurrency, t.members[from:to], func(_ int, m *member) {
+		if t.cfg.Absent[m.num] {
+			return
+		}
 		token, err := t.Node(inviter(m.num)).Invite(node.InviteOptions{Roles: t.cfg.Roles[m.num]})
 		if err == nil {
 			err = t.start(ctx, m.num, token)
@@ -265,7 +283,8 @@ func (t *Net) startRange(ctx context.Context, from, to int, inviter func(i int) 
 // Len returns the number of nodes, including dead ones.
 func (t *Net) Len() int { return t.cfg.Nodes }
 
-// Node returns node i, counting from 0. After a Restart, it returns a new *node.Node.
+// Node returns node i, counting from 0. After a Restart, it returns a new *node.Node. It returns nil
+// for an absent node.
 func (t *Net) Node(i int) *node.Node {
 	m := t.members[i]
 	t.mu.Lock()

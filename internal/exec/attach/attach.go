@@ -48,6 +48,14 @@ func (c *Config) Announce(connect func(*os.File) error, done <-chan struct{}) {
 	}
 }
 
+// AnnounceSimulated is like Announce for a command that has no process, and so cannot be entered.
+func (c *Config) AnnounceSimulated(done <-chan struct{}) {
+	if c.Offer != nil {
+		refuse := func(*os.File) error { return errors.ErrUnsupported }
+		c.Offer(&Task{connect: refuse, done: done, dials: make(chan struct{}, maxPendingDials), simulated: true})
+	}
+}
+
 // Kind says what a session runs.
 type Kind int
 

@@ -22,6 +22,22 @@ type Task struct {
 	connect func(*os.File) error
 	done    <-chan struct{}
 	dials   chan struct{} // one token for each pending dial
+
+	simulated bool // see Config.AnnounceSimulated
+}
+
+// Connect is like Dial, for callers that need no TCP connection. The port of a simulated command accepts every
+// connection, and closes it at once.
+func (t *Task) Connect(ctx context.Context, port int) (net.Conn, error) {
+	if t.simulated {
+		ours, theirs := net.Pipe()
+		return ours, theirs.Close()
+	}
+	conn, err := t.Dial(ctx, port)
+	if err != nil {
+		return nil, err
+	}
+	return conn, nil
 }
 
 // Done returns a channel that is closed when the command's run is over.

@@ -31,7 +31,7 @@ const seqVar = "PARALLEL_SEQ"
 // signalStatus plus the number of a signal is a shell's status for a child that the signal killed.
 const signalStatus = 128
 
-// runBatch runs the commands in a task's input one at a time, each in a directory that has only its files.
+// runBatch runs the commands in a task's input.
 func (h *handler) runBatch(t *task) subprocess.Result {
 	// The shell's parent-death signal is tied to this thread.
 	runtime.LockOSThread()
@@ -43,6 +43,11 @@ func (h *handler) runBatch(t *task) subprocess.Result {
 		in.Reset(t.Input(nil))
 		t.Start()
 	}
+	return h.runCommands(t, in)
+}
+
+// runCommands runs the commands in a stream one at a time, each in a directory that has only its files.
+func (h *handler) runCommands(t *task, in *bufio.Reader) subprocess.Result {
 	w := shellcmd.NewReportWriter(t.Stdout)
 	var all subprocess.Result
 	for {
@@ -220,11 +225,16 @@ func (h *handler) runShell(t *task, e *shellcmd.Command, dir string, in io.Reade
 			_, _ = io.Copy(io.Discard, stdin) // the next command follows in the stream
 		}
 	}
-	c, err := h.startCommand(t, shell{
+	what := shell{
 		name: e.Shell, text: e.Command, dir: dir, limit: e.Timeout, full: full, linger: t.Linger,
 		mayBeDirect: !e.Terminal, terminal: e.Terminal, grace: cmp.Or(e.Grace, defaultGrace),
 		env: batchEnv(t, e), input: feed, outputs: [2]io.Writer{write(stdout), write(stderr)}, withholds: withholds,
-	})
+	}
+	if h.simulated != nil {
+		_, _ = io.CopyN(io.Discard, in, e.Input) // reading the next command reports an error
+		return subprocess.Result{}, h.simulate(t, what, end)
+	}
+	c, err := h.startCommand(t, what)
 	if failed := t.Image.blame(err); failed != nil {
 		end.Exit, end.Reason = failed.status, failed.reason
 		_, _ = io.CopyN(io.Discard, in, e.Input) // reading the next command reports an error

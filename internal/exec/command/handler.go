@@ -45,6 +45,8 @@ func (t *task) isScript() bool { return t.Script != nil }
 
 // handler runs commands in a child.
 type handler struct {
+	simulated SimulatedShell // nil unless a Simulator runs the commands
+
 	// These are owned by the goroutine that runs tasks.
 	dir     taskDir
 	batch   *bufio.Reader                 // reads the input of a batch

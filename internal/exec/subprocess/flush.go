@@ -21,7 +21,7 @@ type Flush func(ctx context.Context) (whole bool, err error)
 func (t *Task) Flushes() <-chan struct{} { return t.flushes }
 
 // Flushed answers a Flush, after the handler has written the program's output. Run must not have returned.
-func (t *Task) Flushed(whole bool) { t.server.emit(frameFlushed, protocol.Encode(whole)) }
+func (t *Task) Flushed(whole bool) { t.emit(frameFlushed, protocol.Encode(whole)) }
 
 // flush implements Flush.
 func (t *running) flush(ctx context.Context) (whole bool, err error) {

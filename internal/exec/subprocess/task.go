@@ -33,7 +33,8 @@ type Task struct {
 	// Stdout and Stderr do not buffer, so what a program has printed survives if the child is killed.
 	Stdout, Stderr io.Writer
 
-	server   *server
+	server   *server                               // nil in RunInProcess
+	emit     func(kind frame.Kind, content []byte) // sends a frame to the parent
 	kind     string
 	spec     []byte
 	input    chan []byte   // closed at the end of input
@@ -59,7 +60,7 @@ func (s *server) newTask(content []byte) (*Task, error) {
 	}
 	stop := make(chan struct{})
 	return &Task{
-		Settings: f.Settings, Stdout: s.stdout, Stderr: s.stderr, server: s, kind: f.Kind, spec: f.Spec,
+		Settings: f.Settings, Stdout: s.stdout, Stderr: s.stderr, server: s, emit: s.emit, kind: f.Kind, spec: f.Spec,
 		input: make(chan []byte, window), returned: make(chan []byte, 1), flushes: make(chan struct{}, 1),
 		stop: stop, halt: sync.OnceFunc(func() { close(stop) }), kill: make(chan struct{}),
 	}, nil
@@ -69,7 +70,7 @@ func (s *server) newTask(content []byte) (*Task, error) {
 func (t *Task) Decode(v any) error { return protocol.Decode(t.spec, v) }
 
 // Start tells the parent that the program has started. Its time limit and its input begin.
-func (t *Task) Start() { t.server.emit(frameStarted, nil) }
+func (t *Task) Start() { t.emit(frameStarted, nil) }
 
 // Input returns the program's standard input. If idle is set, a Read calls it before it waits.
 func (t *Task) Input(idle func() error) io.Reader { return &input{s: t.server, t: t, idle: idle} }
@@ -105,7 +106,7 @@ func (t *Task) Stopped() bool { return lifetime.IsClosed(t.stop) }
 // BeginGrace keeps the parent from killing the child during a grace period. The channel is closed if
 // the parent ends that period early.
 func (t *Task) BeginGrace(grace time.Duration) (aborted <-chan struct{}) {
-	t.server.emit(frameGrace, protocol.Encode(grace))
+	t.emit(frameGrace, protocol.Encode(grace))
 	return t.kill
 }
 
@@ -121,10 +122,10 @@ func (t *Task) Call(event []byte) (reply []byte) {
 
 func (t *Task) sendEvent(last frame.Kind, event []byte) {
 	for len(event) > ChunkSize {
-		t.server.emit(frameEventPart, event[:ChunkSize])
+		t.emit(frameEventPart, event[:ChunkSize])
 		event = event[ChunkSize:]
 	}
-	t.server.emit(last, event)
+	t.emit(last, event)
 }
 
 // Exit shuts the handlers down and exits the child. The caller must hold no lock that Shutdown needs.

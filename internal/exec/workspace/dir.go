@@ -95,8 +95,8 @@ func (d *Dir) Add(f shellcmd.File, content io.Reader) error {
 // Restore moves in what an earlier run wrote. It returns a time after which those files have changed,
 // and before which the inputs have.
 func (d *Dir) Restore(files []File) (between time.Time, err error) {
-	between = time.Now()
-	time.Sleep(filetree.Tick)
+	between = filetree.Now()
+	filetree.AwaitTick()
 	d.fresh = false
 	for _, f := range files {
 		if err := d.place(&entry{File: f, role: restored}, filetree.Content{Path: f.Path, Move: true}); err != nil {
@@ -187,10 +187,10 @@ func (d *Dir) Seal() error {
 	}
 
 	if d.fresh {
-		time.Sleep(filetree.Tick) // so that any write changes a file's stamp
+		filetree.AwaitTick() // so that any write changes a file's stamp
 	}
 	d.dirty, d.fresh = false, false
-	d.sealed = time.Now()
+	d.sealed = filetree.Now()
 	return nil
 }
 

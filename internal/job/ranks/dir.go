@@ -57,6 +57,9 @@ func (r *rank) openDir() (d *rankDir, err error) {
 	if d.wakePipe, err = openPipe(filepath.Join(path, wakeName)); err != nil {
 		return nil, fmt.Errorf("creating a named pipe for the rank: %w", err)
 	}
+	if r.seat.NoSocket {
+		return d, nil
+	}
 	listener, err := listen(path)
 	if err != nil {
 		return nil, fmt.Errorf("creating the rank's socket: %w", err)

@@ -53,6 +53,9 @@ type Config struct {
 	// Dir is an absolute directory without links, for the ranks' own directories and for scratch files.
 	Dir    string
 	Logger *slog.Logger
+	// NoSocket omits the socket through which a script starts processes on the other ranks. It is for tests in
+	// virtual time, which would wait for that socket.
+	NoSocket bool
 }
 
 // Service runs the ranks of one node.

@@ -89,7 +89,7 @@ func (h *Host) Attach(job protocol.CID, k protocol.Key, cfg *attach.Config, note
 	extended := *cfg
 	extended.Offer = func(t *attach.Task) {
 		cfg.Offer(t) // first, so that a ready replica can be entered
-		dial := func(ctx context.Context) (net.Conn, error) { return t.Dial(ctx, cfg.Port) }
+		dial := func(ctx context.Context) (net.Conn, error) { return t.Connect(ctx, cfg.Port) }
 		r.begin(script{dial: dial, note: note})
 	}
 	return &extended
