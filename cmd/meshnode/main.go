@@ -17,6 +17,8 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/spf13/cobra"
+
 	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/jobs/inrank"
 	"github.com/meshnode/meshnode/internal/cli/jobs/receive"
@@ -48,7 +50,11 @@ func run() int {
 		return clierr.ExitStatus(err)
 	}
 	a := &app{}
-	root := newRoot(a)
+	return a.execute(ctx, newRoot(a))
+}
+
+// execute runs the command line of a's root command, and returns its exit status.
+func (a *app) execute(ctx context.Context, root *cobra.Command) int {
 	var failed error
 	guard(root, &failed)
 	err := clierr.Usage(root, root.ExecuteContext(ctx)) // cobra only rejects command lines

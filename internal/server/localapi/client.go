@@ -57,14 +57,19 @@ func Dial(dir string) (*Client, error) {
 	default:
 		return nil, fmt.Errorf("reaching the node in %s: %w", dir, err)
 	}
+	return NewClient(dir, func(ctx context.Context) (net.Conn, error) { return connect(ctx, dir) }), nil
+}
+
+// NewClient returns a client that reaches the node of dir through the connections of dial.
+func NewClient(dir string, dial func(context.Context) (net.Conn, error)) *Client {
 	transport := &http.Transport{
-		DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) { return connect(ctx, dir) },
+		DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) { return dial(ctx) },
 		// net/http requires a trailer to fit in this buffer. JSON escaping can grow the error text
 		// sixfold, and base64 by another third.
 		ReadBufferSize:     16 * route.MaxErrorText,
 		DisableCompression: true,
 	}
-	return newClient(dir, transport), nil
+	return newClient(dir, transport)
 }
 
 func newClient(dir string, t http.RoundTripper) *Client {

@@ -23,7 +23,7 @@ import (
 // Listen creates the socket of n in dir. It fails as localapi.Listen does. Log may be nil.
 func Listen(n *node.Node, dir string, log *slog.Logger) (*localapi.Server, error) {
 	log = cmp.Or(log, slog.New(slog.DiscardHandler))
-	owner := handler(n, dir, log)
+	owner := Handler(n, dir, log)
 	s, err := localapi.Listen(dir, owner, log)
 	if err == nil && n.Tenants() != nil {
 		confined := tenants{node: n, dir: dir, owner: owner, members: n.Admitted}
@@ -33,8 +33,8 @@ func Listen(n *node.Node, dir string, log *slog.Logger) (*localapi.Server, error
 	return s, err
 }
 
-// handler returns the whole API, for the owner of the node in dir.
-func handler(n *node.Node, dir string, log *slog.Logger) *http.ServeMux {
+// Handler returns the whole API, for the owner of the node in dir.
+func Handler(n *node.Node, dir string, log *slog.Logger) *http.ServeMux {
 	mux := http.NewServeMux()
 	handleMesh(mux, n)
 	handleJobs(mux, n)

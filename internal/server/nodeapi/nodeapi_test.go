@@ -57,7 +57,7 @@ func declaredPatterns(t *testing.T) []string {
 }
 
 func TestEveryRouteIsServed(t *testing.T) {
-	mux := handler(runNode(t), t.TempDir(), slog.New(slog.DiscardHandler))
+	mux := Handler(runNode(t), t.TempDir(), slog.New(slog.DiscardHandler))
 	for _, pattern := range declaredPatterns(t) {
 		method, path, _ := strings.Cut(pattern, " ")
 		if _, found := mux.Handler(httptest.NewRequest(method, path, nil)); found != pattern {

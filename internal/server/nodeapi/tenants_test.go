@@ -32,7 +32,7 @@ func (duplexRecorder) EnableFullDuplex() error { return nil }
 
 func TestTenantsHaveTheirSubmittersRightsInTheTree(t *testing.T) {
 	n := runNode(t)
-	s := tenants{node: n, owner: handler(n, t.TempDir(), slog.New(slog.DiscardHandler)), members: members}
+	s := tenants{node: n, owner: Handler(n, t.TempDir(), slog.New(slog.DiscardHandler)), members: members}
 	writes := [][2]string{
 		{"mkdir", `{"path": "/d", "all": true}`},
 		{"write?info=" + url.QueryEscape(`{"path": "/d/a"}`), "text"},
@@ -85,7 +85,7 @@ func TestTenantsReachOnlyTheirRoutes(t *testing.T) {
 		route.FindTask.Route, route.OpenSSH.Route, route.DialPort.Route, route.Forward.Route,
 	}
 	n := runNode(t)
-	owner := handler(n, t.TempDir(), slog.New(slog.DiscardHandler))
+	owner := Handler(n, t.TempDir(), slog.New(slog.DiscardHandler))
 	const shadowing = "GET /v1/cache/private" // the wildcard of route.GetCached matches it too
 	owner.HandleFunc(shadowing, func(http.ResponseWriter, *http.Request) {})
 	confined := tenants{node: n, owner: owner, members: n.Admitted}.handler(tenant.Of(n.ID(), false))
@@ -110,7 +110,7 @@ func TestTenantsUseOnlyTheirSubmittersRegisters(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := tenants{node: n, owner: handler(n, t.TempDir(), slog.New(slog.DiscardHandler)), members: members}
+	s := tenants{node: n, owner: Handler(n, t.TempDir(), slog.New(slog.DiscardHandler)), members: members}
 	for who, allowed := range map[tenant.Tenant]bool{
 		tenant.Of(n.ID(), false):                  true,
 		tenant.Of("submitter", false):             false,

@@ -6,9 +6,11 @@ package config
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
+	"net"
 	"os"
 	"path/filepath"
 	"strings"
@@ -28,6 +30,9 @@ type Home struct {
 	Dir       string // the value of --dir, or ""
 	Temporary string // the directory of a temporary node that replaces the default one, or ""
 	Worker    string // the directory through which a task reaches its node if the user has chosen none, or ""
+
+	// Connect, if set, replaces the node's socket. It is for tests in virtual time, which cannot wait for a socket.
+	Connect func(context.Context) (net.Conn, error)
 }
 
 // Path returns the absolute path of the node's directory.
@@ -82,6 +87,9 @@ func (h Home) Dial() (*localapi.Client, error) {
 	dir, err := h.Path()
 	if err != nil {
 		return nil, err
+	}
+	if h.Connect != nil {
+		return localapi.NewClient(dir, h.Connect), nil
 	}
 	return localapi.Dial(dir)
 }

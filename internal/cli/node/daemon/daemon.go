@@ -260,7 +260,7 @@ func serve(ctx context.Context, n *node.Node, o *Options, gate net.Listener, pro
 			served <- nil
 		case <-ctx.Done():
 			err = server.Close() // aborts any drain in progress
-			handOver(n, o.StopTimeout, io.MultiWriter(process, os.Stderr))
+			HandOver(n, o.StopTimeout, io.MultiWriter(process, os.Stderr))
 		}
 	}
 	cancel()

@@ -37,9 +37,9 @@ func awaitExit(ended <-chan error, stop time.Duration) error {
 	}
 }
 
-// handOver stops the node's tasks and replicates the data that only this node holds, for at most the given time
+// HandOver stops the node's tasks and replicates the data that only this node holds, for at most the given time
 // and wrapUpTimeout. It reports what went to which node, what remains, and which scripts it had to kill.
-func handOver(n *node.Node, within time.Duration, stderr io.Writer) {
+func HandOver(n *node.Node, within time.Duration, stderr io.Writer) {
 	if within == 0 {
 		return
 	}
