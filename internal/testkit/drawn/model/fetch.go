@@ -1,0 +1,138 @@
+package model
+
+import (
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/meshnode/meshnode/internal/testkit/drawn/program"
+	"github.com/meshnode/meshnode/internal/testkit/drawn/story"
+)
+
+// Listing is a user's project at one moment.
+type Listing struct {
+	Files   program.Tree
+	Times   map[string]time.Time // when each file was modified
+	Backups []string             // the contents of all backups
+}
+
+// Fetch is a command that has brought a job's files to its owner's project.
+type Fetch struct {
+	Before, After Listing
+	Messages      string
+	Waited        bool // it was the submission itself
+	MayBePartial  bool // it has failed during a fault
+}
+
+// CheckFetch checks how a job's files were merged with the user's, and notes which have arrived.
+func (m *Mesh) CheckFetch(j *Job, f Fetch, now time.Time) (failures []Failure) {
+	fail := func(rule Rule, trait, format string, args ...any) {
+		failures = append(failures, m.Fail(rule, j, now, format, args...).With(trait))
+	}
+	for _, path := range j.lostEdits(f) {
+		fail(LostVersion, "fetch", "%s was %q, which is gone; %s", path, f.Before.Files[path], f.Messages)
+	}
+	if !j.outcome.isPredictable() {
+		return failures
+	}
+	defer j.Owner.Project.noteFetched(j, f.After.Files)
+	if f.MayBePartial {
+		return failures
+	}
+
+	for _, path := range pathsOf(f.Before.Files, f.After.Files, j.outcome.end) {
+		ours, got := f.Before.Files[path], f.After.Files[path]
+		want := j.merge(path, ours)
+		isNamed := strings.Contains(f.Messages, path)
+		isExcused := isNamed && (got == ours || ours == "")
+		if !slices.Contains(want.versions, got) && !isExcused {
+			fail(WrongMerge, want.why, "%s was %q and is %q, want one of %q; %s", path, ours, got, want.versions, f.Messages)
+		} else if want.isConflict && !isNamed {
+			fail(UnnamedConflict, want.why, "the user and the job have changed %s; %s", path, f.Messages)
+		}
+	}
+	if edited, newer := j.hiddenEdit(f); edited != "" {
+		fail(HiddenEdit, "fetch", "%s arrived with a later time than %s, whose edit it lacks", newer, edited)
+	}
+	return failures
+}
+
+// lostEdits returns the paths whose versions the user wrote, and which are now neither in the project nor backed up.
+func (j *Job) lostEdits(f Fetch) (paths []string) {
+	kept := slices.AppendSeq(slices.Clone(f.After.Backups), maps.Values(f.After.Files))
+	for path, content := range f.Before.Files {
+		// Outside a project, a command that waits replaces an unchanged input as a local run would.
+		isReplacedInPlace := f.Waited && !j.IsProject() && content == j.sent[path]
+		if j.Owner.Project.isEdit(content) && !slices.Contains(kept, content) && !isReplacedInPlace {
+			paths = append(paths, path)
+		}
+	}
+	return paths
+}
+
+// merged is what a path may hold after a fetch.
+type merged struct {
+	versions   []string
+	isConflict bool   // the user must be told
+	why        string // a trait
+}
+
+// merge decides between the user's version of a path and the job's. A side that has changed the path beats one that
+// has not, and a conflict goes to the user.
+func (j *Job) merge(path, ours string) merged {
+	sent := j.sent[path]
+	returned := j.outcome.returned[path]
+	theirs := returned.versions
+	either := append([]string{ours}, theirs...)
+	fetched := j.Owner.Project.fetched
+	_, wasFetched := fetched[j][path]
+	earlier, isFromEarlier := fetched[j.Follows][path]
+	isFromEarlier = isFromEarlier && j.isRetry() && ours == earlier
+	theirsIsChange := returned.isChange || len(theirs) > 0 && theirs[0] != sent
+
+	switch {
+	case wasFetched && ours == "": // a missing output is written again
+		return merged{versions: either, why: "fetched-again"}
+	case wasFetched && slices.Contains(theirs, ours):
+		return merged{versions: theirs, why: "fetched-again"}
+	case wasFetched:
+		return merged{versions: []string{ours}, why: "changed-since-fetch"}
+	case isFromEarlier && len(theirs) == 0 && j.Verdict() == Succeeded && j.selects(path) && !j.Op.Has(story.Array):
+		return merged{versions: []string{j.outcome.end[path]}, why: "left-by-failed-run"}
+	case isFromEarlier && len(theirs) > 0:
+		return merged{versions: theirs, why: "from-failed-run"}
+	case isFromEarlier:
+		return merged{versions: []string{ours, j.outcome.end[path]}, why: "from-failed-run"}
+	case ours == "" && sent != "":
+		return merged{versions: []string{""}, why: "deleted-by-user"}
+	case !theirsIsChange:
+		return merged{versions: []string{ours}, why: "unchanged-by-job"}
+	case ours == sent || slices.Contains(theirs, ours):
+		return merged{versions: theirs, why: "unchanged-by-user"}
+	case ours == j.outcome.start[path] || slices.Equal(theirs, []string{""}) && sent == "":
+		return merged{versions: either, why: "from-dependency"}
+	case sent == "": // it is replaced with a backup, or refused
+		return merged{versions: either, isConflict: true, why: "never-sent"}
+	}
+	return merged{versions: []string{ours}, isConflict: true, why: "changed-by-both"}
+}
+
+// hiddenEdit returns an input that the user has edited since it was sent, and a file that has arrived and looks newer.
+// A program such as make would take that file to be up to date.
+func (j *Job) hiddenEdit(f Fetch) (edited, newer string) {
+	for _, input := range pathsOf(j.sent) {
+		content := f.After.Files[input]
+		isLaterEdit := j.Owner.Project.isEdit(content) && !j.knowledge.isEdit(content)
+		if !isLaterEdit || strings.Contains(f.Messages, input) {
+			continue
+		}
+		for _, path := range pathsOf(f.After.Files) {
+			hasArrived := f.After.Files[path] != f.Before.Files[path]
+			if hasArrived && f.After.Times[path].After(f.After.Times[input]) {
+				return input, path
+			}
+		}
+	}
+	return "", ""
+}

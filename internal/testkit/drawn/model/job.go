@@ -1,0 +1,206 @@
+package model
+
+import (
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/meshnode/meshnode/internal/testkit/drawn/program"
+	"github.com/meshnode/meshnode/internal/testkit/drawn/story"
+)
+
+// Job is a job as its submitter knows it.
+type Job struct {
+	// Op has the job's kind as its verb, its name as its target, and its options. Those of a retry include the first
+	// job's.
+	Op        story.Op
+	Script    program.Script
+	Owner     *Node
+	Submitted time.Time
+	// After is the job that this one waits for, and Follows the one that it repeats, retries or updates.
+	After, Follows *Job
+
+	ID       string    // "" for a map
+	Messages string    // what its submission has printed
+	Canceled time.Time // when a member with that right first tried to cancel it, or zero
+	Removed  bool
+
+	variables map[string]string
+	sent      program.Tree
+	knowledge Project // the submitter's, at the submission
+
+	outcome *Outcome // nil until the job has been seen to end
+}
+
+// Name returns the job's name in the story.
+func (j *Job) Name() string { return j.Op.Target }
+
+// Kind returns the verb of the operation that starts such a job.
+func (j *Job) Kind() story.Word { return j.Op.Verb }
+
+// IsStanding reports whether the job goes on until it is canceled.
+func (j *Job) IsStanding() bool { return j.Kind() == story.Service || j.Kind() == story.Schedule }
+
+// IsProject reports whether the job is sent its submitter's whole directory.
+func (j *Job) IsProject() bool { return j.Op.Has(story.Project) || j.Op.Has(story.ProjectAll) }
+
+// Verdict returns how the job has been seen to end, or "".
+func (j *Job) Verdict() Verdict {
+	if j.outcome == nil {
+		return ""
+	}
+	return j.outcome.verdict
+}
+
+// WasExact reports whether the job has been seen with exactly the result of a local run.
+func (j *Job) WasExact() bool { return j.outcome.isPredictable() }
+
+// Sends reports whether the job has a file from its submitter.
+func (j *Job) Sends(path string) bool { return j.sent[path] != "" }
+
+// Words returns the features of the job, and of those that it continues.
+func (j *Job) Words() []story.Word {
+	if j == nil {
+		return nil
+	}
+	return slices.Concat(j.Op.Words(), j.After.Words(), j.Follows.Words())
+}
+
+// Indexes returns the indexes of the job's tasks.
+func (j *Job) Indexes() (indexes []string) {
+	if j.Kind() == story.Script && !j.Op.Has(story.Array) {
+		return []string{"0"}
+	}
+	for i := range j.Op.Number(story.Array, 1) {
+		indexes = append(indexes, strconv.Itoa(i+1))
+	}
+	return indexes
+}
+
+func (j *Job) isRetry() bool { return j.Op.Has(story.Retry) }
+
+func (j *Job) tries() int { return j.Op.Number(story.Tries, 1) }
+
+// ranks returns the number of nodes on which each task runs.
+func (j *Job) ranks() int {
+	if j.Op.Has(story.Ranks) {
+		return 2
+	}
+	return 1
+}
+
+// Capture records what a job is sent from its owner's project, which has the given files.
+func (j *Job) Capture(local program.Tree) {
+	j.knowledge = j.Owner.Project.snapshot()
+	if j.isRetry() {
+		j.variables = j.Follows.variables
+		j.sent = maps.Clone(j.Follows.sent)
+		if path := j.Op.Value(story.Replace); path != "" {
+			j.sent[path] = local[path]
+		}
+		return
+	}
+
+	j.sent = program.Tree{}
+	for path, content := range local {
+		isCheckpoint := j.Script.OwnCheckpoint && path == j.Script.CheckpointFile()
+		if j.IsProject() || path == j.Op.Value(story.File) || isCheckpoint {
+			j.sent[path] = content
+		}
+	}
+
+	j.variables = map[string]string{}
+	if j.Op.Has(story.Env) || j.Op.Has(story.ProjectAll) {
+		j.variables[program.Variable] = j.Owner.Project.Variable
+	}
+	if j.hasCredential() {
+		j.variables[program.Credential] = Credential
+	}
+}
+
+// hasCredential reports whether the job is sent the credential that its script names.
+func (j *Job) hasCredential() bool { return j.Op.Has(story.Project) && j.Script.Has(program.Token) }
+
+// fits reports whether a node meets the job's requirements.
+func (j *Job) fits(n *Node) bool {
+	cores := 1
+	if j.Op.Has(story.Cores) {
+		cores = 2
+	}
+	isChosen := !j.Op.Has(story.On) || j.Op.Value(story.On) == n.Name()
+	hasGPU := !j.Op.Has(story.GPU) || n.Has(story.GPUs)
+	return n.Slots() >= cores && isChosen && hasGPU
+}
+
+// workers returns the members that could run a job. Ranks and the calls of a map stay in their region.
+func (m *Mesh) workers(j *Job) []*Node {
+	staysNear := j.ranks() > 1 || j.Kind() == story.Map
+	return filter(m.Members(), func(n *Node) bool { return j.fits(n) && (!staysNear || n.IsNear(j.Owner)) })
+}
+
+// CanRun reports whether the mesh has members that could run a job, whatever they do now.
+func (m *Mesh) CanRun(j *Job) bool { return len(m.workers(j)) >= j.ranks() }
+
+// MustEnd reports whether a job has to end once the faults have, or may wait for ever with a reason.
+func (m *Mesh) MustEnd(j *Job, now time.Time) bool {
+	// A credential stays with the workers that the submitter knew.
+	mayLackRecipient := j.hasCredential() && slices.ContainsFunc(m.faultsIn(j.Submitted, now), func(f *fault) bool {
+		return f.verb == story.Drain || f.verb == story.Lose
+	})
+	mayStart := j.After == nil || j.After.outcome != nil || m.MustEnd(j.After, now)
+	return m.CanRun(j) && mayStart && !mayLackRecipient
+}
+
+// Fail returns a failure of a job. Its traits are the job's features and the faults during its life.
+func (m *Mesh) Fail(rule Rule, j *Job, now time.Time, format string, args ...any) Failure {
+	failure := Fail(rule, j.Op, format, args...)
+	for _, f := range m.faultsIn(j.Submitted, now) {
+		failure = failure.With(string(f.verb))
+	}
+	if j.Owner.Has(story.Guest) {
+		failure = failure.With(string(story.Guest))
+	}
+	if !slices.ContainsFunc(m.workers(j), j.Owner.IsNear) {
+		failure = failure.With("no-near-worker")
+	}
+	if !slices.ContainsFunc(m.workers(j), func(n *Node) bool { return !n.Has(story.Late) }) {
+		failure = failure.With("no-early-worker")
+	}
+	return failure
+}
+
+// CheckSubmission checks whether a job was rightly accepted or refused.
+func (m *Mesh) CheckSubmission(j *Job, accepted bool, now time.Time) []Failure {
+	switch {
+	case accepted && j.Op.HasConflict():
+		return []Failure{m.Fail(NotRefused, j, now, "its options conflict")}
+	case accepted:
+		return nil
+	case !HasReason(j.Messages):
+		return []Failure{m.Fail(Unexplained, j, now, "it was refused with %q", j.Messages)}
+	case j.Op.HasConflict(), !m.CanRun(j), !m.IsCalm(j.Submitted, now), j.mayBeRefused():
+		return nil
+	}
+	return []Failure{m.Fail(Refused, j, now, "%s", j.Messages)}
+}
+
+// mayBeRefused reports whether a job asks for something that the mesh need not give.
+func (j *Job) mayBeRefused() bool {
+	mayLackCheckpoint := j.Op.Has(story.Resume)
+	hasSharedCheckpoint := j.Script.OwnCheckpoint && j.Op.Has(story.Array)
+	return mayLackCheckpoint || hasSharedCheckpoint
+}
+
+// HasReason reports whether the messages of a command that has failed say anything, and finish their sentence.
+func HasReason(messages string) bool {
+	lines := strings.Split(strings.TrimSpace(messages), "\n")
+	for i, line := range lines {
+		isContinued := i+1 < len(lines) && strings.HasPrefix(lines[i+1], " ")
+		if strings.HasSuffix(strings.TrimSpace(line), ":") && !isContinued {
+			return false
+		}
+	}
+	return lines[0] != ""
+}

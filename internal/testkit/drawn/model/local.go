@@ -1,0 +1,162 @@
+package model
+
+import (
+	"io"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/meshnode/meshnode/internal/testkit/drawn/program"
+	"github.com/meshnode/meshnode/internal/testkit/drawn/story"
+)
+
+// stateFile stands for $MESHNODE_CHECKPOINT in a local run. It is never returned.
+const stateFile = ".state"
+
+// state is a moment of a task's local run.
+type state struct {
+	step   int // the last one that is done
+	files  program.Tree
+	output string
+	exited bool // with a failure
+}
+
+// runLocally runs one task of a job from a state. It returns that state, and each later one.
+func (j *Job) runLocally(index string, from state) []state {
+	variables := map[string]string{}
+	maps.Copy(variables, j.variables)
+	if j.Kind() != story.Each {
+		variables[program.CheckpointVariable] = stateFile
+	}
+
+	var output strings.Builder
+	output.WriteString(from.output)
+	files := maps.Clone(from.files)
+	states := []state{from}
+	status := j.Script.Run(program.Process{
+		Files: files, Index: index, Stdout: &output, Stderr: io.Discard,
+		Getenv: func(name string) string { return variables[name] },
+		Sleep:  func(time.Duration) bool { return true },
+		AfterStep: func(step int) {
+			states = append(states, state{step: step, files: maps.Clone(files), output: output.String()})
+		},
+	})
+	return append(states, state{step: len(j.Script.Steps), files: files, output: output.String(), exited: status != 0})
+}
+
+// origins returns the states from which a task may begin. There are several if a retry resumes from a checkpoint, and
+// it is open which one was the last to be saved.
+func (j *Job) origins(index string, files program.Tree) []state {
+	fresh := state{files: files}
+	replaced := j.Op.Value(story.Replace)
+	startsOver := (j.Op.Has(story.Fixed) || replaced != "") && !j.Op.Has(story.Resume)
+	if !j.isRetry() || startsOver {
+		return []state{fresh}
+	}
+
+	first := j.Follows
+	origins := []state{fresh}
+	states := first.runLocally(index, state{files: first.outcome.start})
+	for _, s := range states[1 : len(states)-1] {
+		if first.isCheckpoint(s.step) {
+			if replaced != "" {
+				s.files[replaced] = j.sent[replaced]
+			}
+			origins = append(origins, s)
+		}
+	}
+	if first.outcome.verdict == Failed && first.outcome.wasCalm {
+		return origins[len(origins)-1:]
+	}
+	return origins
+}
+
+func (j *Job) isCheckpoint(step int) bool {
+	return j.Kind() != story.Each && j.Script.Steps[step-1].Verb == program.Checkpoint
+}
+
+// selects reports whether a job returns a path if it changes.
+func (j *Job) selects(path string) bool {
+	switch named := j.Op.Value(story.Return); {
+	case path == stateFile:
+		return false
+	case j.Script.OwnCheckpoint && path == j.Script.CheckpointFile():
+		return true
+	case named == "":
+		return j.IsProject()
+	default:
+		return named == "." || named == path
+	}
+}
+
+// namedReturn returns the file without which a task fails, or "".
+func (j *Job) namedReturn() string {
+	if named := j.Op.Value(story.Return); named != "." {
+		return named
+	}
+	return ""
+}
+
+// taskDir returns the prefix under which a task's files arrive.
+func (j *Job) taskDir(index string) string {
+	isApart := j.Kind() == story.Script && j.Op.Has(story.Array) && (!j.IsProject() || j.Op.Has(story.Return))
+	if isApart {
+		return "task-" + index + "/"
+	}
+	return ""
+}
+
+// returnedFile is what the tasks of a job return under one path.
+type returnedFile struct {
+	versions []string // any of them may win; "" is a removal
+	isChange bool     // false for an input that --return names
+}
+
+// prediction is one way in which a job may end.
+type prediction struct {
+	output   string
+	end      program.Tree // the directory of the last task
+	returned map[string]returnedFile
+	fails    bool
+}
+
+// predict returns the result of a job whose tasks end in the given states, in the order of their indexes.
+func (j *Job) predict(start program.Tree, ends []state) prediction {
+	p := prediction{returned: map[string]returnedFile{}}
+	for i, index := range j.Indexes() {
+		end := ends[i]
+		named := j.namedReturn()
+		p.output += strings.Repeat(end.output, j.ranks())
+		p.end = end.files
+		p.fails = p.fails || end.exited || named != "" && end.files[named] == ""
+
+		for _, path := range pathsOf(start, end.files) {
+			version := end.files[path]
+			isChange := version != start[path]
+			isRemovalLost := version == "" && (path == named || j.taskDir(index) != "")
+			if j.selects(path) && (isChange || path == named) && !isRemovalLost {
+				p.add(j.taskDir(index)+path, version, isChange)
+			}
+		}
+	}
+	return p
+}
+
+func (p *prediction) add(path, version string, isChange bool) {
+	file := p.returned[path]
+	if !slices.Contains(file.versions, version) {
+		file.versions = append(file.versions, version)
+	}
+	file.isChange = isChange
+	p.returned[path] = file
+}
+
+// pathsOf returns the paths of some trees, sorted.
+func pathsOf(trees ...program.Tree) (paths []string) {
+	for _, tree := range trees {
+		paths = slices.AppendSeq(paths, maps.Keys(tree))
+	}
+	slices.Sort(paths)
+	return slices.Compact(paths)
+}

@@ -1,0 +1,51 @@
+package model
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/meshnode/meshnode/internal/testkit/drawn/program"
+)
+
+// Credential is the value of every user's program.Credential.
+const Credential = "made-up-credential-5b1e7c"
+
+// Project is what a user knows of the directory in which they work, beyond its files.
+type Project struct {
+	Variable string // the value of program.Variable
+
+	edits []string // every content that the user has written, oldest first
+	// fetched has the versions that have arrived from each job, by path. The version "" is a removal. Its values are
+	// never changed, so snapshots share them.
+	fetched map[*Job]map[string]string
+}
+
+func newProject() *Project {
+	return &Project{Variable: "value-0", fetched: map[*Job]map[string]string{}}
+}
+
+// NewEdit returns a content that the user has not written before.
+func (p *Project) NewEdit() string {
+	content := fmt.Sprint("edit-", len(p.edits)+1)
+	p.edits = append(p.edits, content)
+	return content
+}
+
+func (p *Project) isEdit(content string) bool { return slices.Contains(p.edits, content) }
+
+func (p *Project) snapshot() Project {
+	return Project{Variable: p.Variable, edits: slices.Clone(p.edits), fetched: maps.Clone(p.fetched)}
+}
+
+// noteFetched records which of a job's changes the project now has.
+func (p *Project) noteFetched(j *Job, local program.Tree) {
+	versions := map[string]string{}
+	maps.Copy(versions, p.fetched[j])
+	for path, returned := range j.outcome.returned {
+		if slices.Contains(returned.versions, local[path]) {
+			versions[path] = local[path]
+		}
+	}
+	p.fetched[j] = versions
+}

@@ -1,0 +1,234 @@
+package model
+
+import (
+	"slices"
+	"time"
+
+	"github.com/meshnode/meshnode/internal/testkit/drawn/program"
+	"github.com/meshnode/meshnode/internal/testkit/drawn/story"
+)
+
+const (
+	// maxIdle is how long a capable node may run nothing while a job waits.
+	maxIdle = 20 * time.Second
+	// decisionTime is how long a job takes to enter the queues, and a cancellation to reach the workers.
+	decisionTime = 3 * time.Second
+	// headStart is what the option story.Priority gives a job that is no script.
+	headStart = 1000 * time.Second
+	// spareOvertakers may start before an earlier job, beyond one for each slot.
+	spareOvertakers = 3
+	// These bound the messages per second while nothing starts or ends.
+	messagesPerWaitingJob, messagesPerRun, messagesPerNode = 2, 10, 15
+)
+
+// Run is one start of a program. Only a simulation sees them all.
+type Run struct {
+	Job          string // its ID or its name
+	Index        string
+	Node         string
+	Began, Ended time.Time // Ended is zero while it runs
+	Output       string
+	Resumed      bool
+	Status       int
+	Stopped      bool // by its node, before its last step
+}
+
+func (r Run) overlaps(from, to time.Time) bool {
+	return r.Began.Before(to) && (r.Ended.IsZero() || r.Ended.After(from))
+}
+
+// Sample is the number of messages that all nodes have sent until some time.
+type Sample struct {
+	At   time.Time
+	Sent int64
+}
+
+// RunsOf returns the runs of a job.
+func RunsOf(j *Job, all []Run) []Run {
+	return filter(all, func(r Run) bool { return r.Job == j.Name() || r.Job == j.ID })
+}
+
+// CheckRuns checks when, where and how often the tasks of all jobs have started. The runs are in that order.
+func (m *Mesh) CheckRuns(runs []Run, samples []Sample, now time.Time) (failures []Failure) {
+	q := queue{Mesh: m, runs: runs, now: now, starts: map[*Job]time.Time{}}
+	for _, j := range m.Jobs {
+		if own := RunsOf(j, runs); len(own) > 0 {
+			q.starts[j] = own[0].Began
+		}
+	}
+
+	for _, j := range m.Jobs {
+		failures = slices.Concat(failures, q.checkPlaces(j), q.checkCount(j), q.checkIdle(j), q.checkStanding(j))
+	}
+	return slices.Concat(failures, q.checkOrder(), q.checkMessages(samples))
+}
+
+type queue struct {
+	*Mesh
+	runs   []Run
+	starts map[*Job]time.Time // of the first run
+	now    time.Time
+}
+
+func (q queue) fail(rule Rule, j *Job, format string, args ...any) []Failure {
+	return []Failure{q.Fail(rule, j, q.now, format, args...)}
+}
+
+// checkPlaces checks that a job has run only where and when it was allowed to.
+func (q queue) checkPlaces(j *Job) []Failure {
+	for _, r := range RunsOf(j, q.runs) {
+		if !j.fits(q.Node(r.Node)) {
+			return q.fail(WrongResult, j, "it has run on %s, which does not meet its requirements", r.Node)
+		}
+		isLate := !j.Canceled.IsZero() && r.Began.After(j.Canceled.Add(decisionTime))
+		if isLate && q.IsCalm(j.Canceled, r.Began) {
+			return q.fail(TooManyRuns, j, "a run began %s after its cancellation", r.Began.Sub(j.Canceled))
+		}
+	}
+	return nil
+}
+
+// checkCount checks that failures, faults and preemptions explain each further run of a task.
+func (q queue) checkCount(j *Job) []Failure {
+	own := RunsOf(j, q.runs)
+	if j.IsStanding() || len(own) == 0 {
+		return nil
+	}
+	limit := j.tries() + 2*len(q.faultsIn(j.Submitted, own[len(own)-1].Began))
+	if j.Op.Has(story.Preemptible) {
+		limit += len(q.runs) - len(own)
+	}
+	if j.Kind() == story.Call || j.Kind() == story.Map {
+		limit += 4 // backup runs, and the default for failures
+	}
+
+	counts := map[string]int{}
+	for _, r := range own {
+		counts[r.Index]++
+		if counts[r.Index] > limit*j.ranks() {
+			return q.fail(TooManyRuns, j, "task %s has started more than %d times", r.Index, limit*j.ranks())
+		}
+	}
+	return nil
+}
+
+// isPlain reports whether a job has only waited for room, in a calm mesh, and has then started.
+func (q queue) isPlain(j *Job) bool {
+	start, hasStarted := q.starts[j]
+	return hasStarted && j.After == nil && j.ranks() == 1 && q.IsCalm(j.Submitted, start)
+}
+
+// checkIdle checks that no capable node has done nothing while a job waited.
+func (q queue) checkIdle(j *Job) []Failure {
+	// Ranks reserve idle nodes until they have enough.
+	hasRanks := slices.ContainsFunc(q.Jobs, func(other *Job) bool { return other.ranks() > 1 })
+	if hasRanks || !q.isPlain(j) {
+		return nil
+	}
+	for _, n := range q.workers(j) {
+		if !n.IsNear(j.Owner) || n.Has(story.Late) {
+			continue
+		}
+		for from := j.Submitted; from.Add(maxIdle).Before(q.starts[j]); from = from.Add(time.Second) {
+			isBusy := slices.ContainsFunc(q.runs, func(r Run) bool { return r.Node == n.Name() && r.overlaps(from, from.Add(maxIdle)) })
+			if !isBusy {
+				return q.fail(IdleNode, j, "it waited for %s, and %s was idle", q.starts[j].Sub(j.Submitted), n.Name())
+			}
+		}
+	}
+	return nil
+}
+
+// checkOrder returns a failure for the first job that many jobs of a lower rank have overtaken.
+func (q queue) checkOrder() []Failure {
+	limit := spareOvertakers
+	for _, n := range q.Nodes {
+		limit += n.Slots()
+	}
+
+	plain := filter(q.Jobs, q.isPlain)
+	for _, j := range plain {
+		overtakers := filter(plain, func(other *Job) bool {
+			isMeanwhile := q.starts[other].After(j.Submitted.Add(decisionTime)) && q.starts[other].Before(q.starts[j])
+			return isMeanwhile && j.ranksBefore(other)
+		})
+		if len(overtakers) > limit {
+			failure := q.Fail(WrongOrder, j, q.now, "%d jobs that rank after it have started while it waited", len(overtakers))
+			if j.Op.Has(story.Priority) && !overtakers[0].Op.Has(story.Priority) {
+				failure = failure.With("more-urgent")
+			}
+			return []Failure{failure}
+		}
+	}
+	return nil
+}
+
+// ranksBefore reports whether a job must start before another of the same submitter, kind and needs.
+func (j *Job) ranksBefore(other *Job) bool {
+	isAlike := j.Owner == other.Owner && j.Kind() == other.Kind() && !j.IsStanding()
+	for _, option := range []story.Word{story.Cores, story.GPU, story.On, story.Preemptible, story.Timeout} {
+		isAlike = isAlike && j.Op.Has(option) == other.Op.Has(option) && j.Op.Value(option) == other.Op.Value(option)
+	}
+	return isAlike && j.queueTime().Before(other.queueTime())
+}
+
+// queueTime returns the time by which a job is ranked. No story lasts long enough to use up a head start.
+func (j *Job) queueTime() time.Time {
+	if j.Op.Has(story.Priority) {
+		return j.Submitted.Add(-headStart)
+	}
+	return j.Submitted
+}
+
+// checkMessages returns a failure for the first period in which waiting has cost too many messages.
+func (q queue) checkMessages(samples []Sample) []Failure {
+	for i := 1; i < len(samples); i++ {
+		from, to := samples[i-1].At, samples[i].At
+		settled := from.Add(-decisionTime)
+		waiting := filter(q.Jobs, func(j *Job) bool { return q.isPlain(j) && j.Submitted.Before(settled) && q.starts[j].After(to) })
+		running := filter(q.runs, func(r Run) bool { return r.overlaps(settled, to) })
+		isSteady := !slices.ContainsFunc(running, func(r Run) bool { return r.Began.After(settled) || !r.Ended.IsZero() && r.Ended.Before(to) })
+		hasArrivals := slices.ContainsFunc(q.Jobs, func(j *Job) bool { return j.Submitted.After(settled) && j.Submitted.Before(to) })
+		if len(waiting) == 0 || !isSteady || hasArrivals || !q.IsCalm(from, to) {
+			continue
+		}
+
+		open := filter(q.Jobs, func(j *Job) bool { return j.Submitted.Before(to) })
+		limit := len(q.Nodes) * (messagesPerNode + messagesPerWaitingJob*len(open))
+		limit += messagesPerRun * len(running)
+		if rate := float64(samples[i].Sent-samples[i-1].Sent) / to.Sub(from).Seconds(); rate > float64(limit) {
+			failure := q.Fail(Chatter, waiting[0], q.now, "%d waiting jobs cause %.0f messages a second, want at most %d", len(waiting), rate, limit)
+			for _, j := range open {
+				failure = failure.With("beside-" + string(j.Kind()))
+			}
+			return []Failure{failure}
+		}
+	}
+	return nil
+}
+
+// checkStanding checks the output of the runs of a service or a schedule, which have no single result.
+func (q queue) checkStanding(j *Job) []Failure {
+	if !j.IsStanding() {
+		return nil
+	}
+	states := j.runLocally("0", state{files: j.sent})
+	want := states[len(states)-1].output
+	for _, r := range RunsOf(j, q.runs) {
+		isWhole := !r.Ended.IsZero() && !r.Stopped && !r.Resumed && r.Status == 0
+		if differences := outputDifferences(r.Output, want, false); isWhole && len(differences) > 0 {
+			failure := q.Fail(WrongResult, j, q.now, "a run on %s: %s", r.Node, differences[0].text)
+			if isVariable(differences[0].subject) {
+				failure = failure.With(j.variableTraits()...)
+			}
+			return []Failure{failure}
+		}
+	}
+	return nil
+}
+
+// ServesAfter reports whether a service or a schedule has to get a run going once the faults have ended.
+func (m *Mesh) ServesAfter(j *Job, now time.Time) bool {
+	alwaysFails := j.Kind() == story.Service && j.Script.Has(program.Exit)
+	return j.Canceled.IsZero() && m.MustEnd(j, now) && !alwaysFails
+}

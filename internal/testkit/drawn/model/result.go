@@ -1,0 +1,359 @@
+package model
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/meshnode/meshnode/internal/testkit/drawn/program"
+	"github.com/meshnode/meshnode/internal/testkit/drawn/story"
+)
+
+// Verdict is how a job has ended.
+type Verdict string
+
+const (
+	Succeeded Verdict = "succeeded"
+	Failed    Verdict = "failed" // the job, or any of its tasks
+	Canceled  Verdict = "canceled"
+)
+
+// ampleTries outlast the outage of a flaky step.
+const ampleTries = 25
+
+// Result is what a user sees of a job that has ended.
+type Result struct {
+	Verdict  Verdict
+	Error    string
+	Output   string
+	Files    program.Tree // as they arrive in an empty directory
+	Messages string       // of the command that has fetched them
+	Log      string
+}
+
+// Outcome is what the model makes of a Result.
+type Outcome struct {
+	Failures []Failure
+
+	verdict Verdict
+	wasCalm bool
+	// These are set only if the result is exactly that of a local run. Otherwise nothing is expected of the files of
+	// the jobs and fetches that build on it, so that one fault is reported once.
+	start program.Tree
+	prediction
+}
+
+func (o *Outcome) isPredictable() bool { return o != nil && o.start != nil }
+
+// Conclude records how a job has ended.
+func (j *Job) Conclude(o Outcome) { j.outcome = &o }
+
+// Judge compares a job's result with a local run. The job's dependency should have been concluded.
+func (m *Mesh) Judge(j *Job, r Result, now time.Time) Outcome {
+	o := Outcome{verdict: r.Verdict, wasCalm: m.IsCalm(j.Submitted, now)}
+	c := comparison{Mesh: m, job: j, result: r, now: now, outcome: &o}
+	c.warnings = warningsIn(j.Messages + r.Messages + r.Log)
+	c.compare()
+	return o
+}
+
+// comparison is one call of Judge.
+type comparison struct {
+	*Mesh
+	job      *Job
+	result   Result
+	warnings string
+	now      time.Time
+	outcome  *Outcome
+}
+
+func (c *comparison) fail(rule Rule, traits []string, format string, args ...any) {
+	failure := c.Fail(rule, c.job, c.now, format, args...).With(traits...).With(string(c.result.Verdict))
+	if strings.Contains(c.result.Log, program.ResumeNote) {
+		failure = failure.With("resumed")
+	}
+	c.outcome.Failures = append(c.outcome.Failures, failure)
+}
+
+func (c *comparison) compare() {
+	j, r := c.job, c.result
+	if r.Verdict == Canceled && j.Canceled.IsZero() {
+		c.fail(WrongVerdict, nil, "it is canceled, but nobody with that right has done that")
+		return
+	}
+	if !c.mayHaveStarted() || c.isExcusedFailure() {
+		return
+	}
+	if j.Kind() == story.Call {
+		c.compareCall()
+		return
+	}
+	if strings.Contains(r.Output, program.ForeignSubject) && !strings.Contains(c.warnings, "{}") {
+		c.fail(ForeignCheckpoint, nil, "it printed %q", r.Output)
+		return
+	}
+
+	start := j.start()
+	if start.isCertain && c.isDetermined() {
+		c.compareFiles(start)
+	}
+}
+
+// mayHaveStarted checks a job against its dependency, and reports whether that has certainly succeeded.
+func (c *comparison) mayHaveStarted() bool {
+	dependency := c.job.After
+	if dependency == nil {
+		return true
+	}
+	if dependency.outcome == nil {
+		return false
+	}
+
+	// During a fault, the nodes may disagree for a while whether a job was canceled or has failed.
+	isBeyondDoubt := dependency.outcome.wasCalm || dependency.Canceled.IsZero() && dependency.outcome.isPredictable()
+	if dependency.Verdict() != Succeeded && isBeyondDoubt && c.result.Verdict == Succeeded {
+		c.fail(WrongVerdict, nil, "it has succeeded, although %s has not", dependency.Name())
+	}
+	return dependency.Verdict() == Succeeded && isBeyondDoubt
+}
+
+// isExcusedFailure reports whether a job has failed for a cause outside its program that it need not survive.
+func (c *comparison) isExcusedFailure() bool {
+	j := c.job
+	if c.result.Verdict != Failed {
+		return false
+	}
+	if j.Script.Has(program.Flaky) && (j.tries() < ampleTries || j.Script.Has(program.Exit)) {
+		return true
+	}
+	if !c.MustEnd(j, c.now) {
+		return true
+	}
+
+	broken := filter(c.faultsIn(j.Submitted, c.now), func(f *fault) bool { return f.verb == story.Break && j.fits(f.node) })
+	healthy := filter(c.workers(j), func(n *Node) bool { return n.IsNear(j.Owner) && !c.Suffered(n, j.Submitted, c.now) })
+	canAvoid := j.tries() > len(broken) && len(healthy) > 0 && j.ranks() == 1
+	failsAnywhere := j.Script.Has(program.Exit) || j.namedReturn() != ""
+	return len(broken) > 0 && (!canAvoid || failsAnywhere)
+}
+
+// isDetermined reports whether the manual says which files and output a job has.
+func (c *comparison) isDetermined() bool {
+	j := c.job
+	hasSeveralRuns := len(j.Indexes()) > 1 || j.ranks() > 1
+	hasSentCheckpoint := j.Script.OwnCheckpoint && j.Sends(j.Script.CheckpointFile())
+	if hasSeveralRuns && (hasSentCheckpoint || c.result.Verdict == Canceled) {
+		return false
+	}
+	if j.ranks() > 1 && c.result.Verdict != Succeeded && (j.Script.Has(program.Exit) || j.namedReturn() != "") {
+		return false // the first rank that fails stops the others
+	}
+	if j.Kind() == story.Each && c.result.Verdict == Canceled {
+		return false
+	}
+	if !j.isRetry() {
+		return true
+	}
+	first := j.Follows.outcome
+	return first.isPredictable() && !hasSentCheckpoint && (first.wasCalm || !hasSeveralRuns)
+}
+
+// compareCall checks a job of a Go function, whose tasks return their indexes.
+func (c *comparison) compareCall() {
+	j, r := c.job, c.result
+	want := strings.Join(j.Indexes(), "\n") + "\n"
+	switch {
+	case r.Verdict == Canceled:
+	case (r.Verdict == Failed) != j.Script.Has(program.Exit):
+		c.fail(WrongVerdict, nil, "it has %s: %s", r.Verdict, r.Error)
+	case r.Verdict == Succeeded && r.Output != want:
+		c.fail(WrongResult, nil, "its output is %q, want %q; %s", r.Output, want, r.Messages)
+	default:
+		c.outcome.start = program.Tree{}
+	}
+}
+
+// compareFiles checks that the result is one of those that local runs can have.
+func (c *comparison) compareFiles(start start) {
+	predictions := c.predictions(start.files)
+	var closest []difference
+	for _, p := range predictions {
+		differences := c.differences(p)
+		if len(differences) == 0 {
+			c.accept(start, p)
+			return
+		}
+		if closest == nil || len(differences) < len(closest) {
+			closest = differences
+		}
+	}
+
+	hasRun := strings.Contains(c.result.Log, program.StepNote)
+	if c.result.Verdict == Failed && (!hasRun || c.mayHaveFailedMidway()) && !slices.ContainsFunc(predictions, func(p prediction) bool { return p.fails }) {
+		c.fail(WrongVerdict, nil, "it has failed: %s; %s", c.result.Error, c.result.Messages)
+		return
+	}
+	for _, d := range closest {
+		if !c.isNamed(d.subject) {
+			c.fail(WrongResult, c.traitsOfSubject(start, d.subject), "%s; %s", d.text, c.result.Messages)
+		}
+	}
+}
+
+// mayHaveFailedMidway reports whether something other than the script's steps can explain a failure.
+func (c *comparison) mayHaveFailedMidway() bool {
+	return c.job.Script.Has(program.Flaky) || c.job.namedReturn() == ""
+}
+
+// accept finishes the checks of a result that matches a prediction.
+func (c *comparison) accept(start start, p prediction) {
+	if r := c.result; r.Verdict != Canceled && p.fails != (r.Verdict == Failed) {
+		c.fail(WrongVerdict, nil, "it has %s: %s; %s", r.Verdict, r.Error, r.Messages)
+		return
+	}
+	for _, path := range start.conflicts {
+		if c.result.Verdict == Succeeded && !c.isNamed(path) {
+			c.fail(UnnamedConflict, []string{"dependency"}, "the user and a dependency have changed %s", path)
+		}
+	}
+	c.outcome.start = start.files
+	c.outcome.prediction = p
+}
+
+// predictions returns the results that local runs can have. A canceled script may have stopped after any step, but it
+// keeps what it had at its last checkpoint.
+func (c *comparison) predictions(start program.Tree) (all []prediction) {
+	j := c.job
+	indexes := j.Indexes()
+	for k := range j.origins(indexes[0], start) {
+		var ends, states []state
+		for _, index := range indexes {
+			states = j.runLocally(index, j.origins(index, start)[k])
+			ends = append(ends, states[len(states)-1])
+		}
+		if c.result.Verdict != Canceled {
+			all = append(all, j.predict(start, ends))
+			continue
+		}
+
+		for _, s := range states {
+			if s.step >= c.lastCheckpoint() {
+				all = append(all, j.predict(start, []state{s}))
+			}
+		}
+	}
+	if c.result.Verdict == Canceled && c.lastCheckpoint() == 0 {
+		all = append(all, prediction{end: start})
+	}
+	return all
+}
+
+var finishedStep = regexp.MustCompile(program.StepNote + ` (\d+)`)
+
+// lastCheckpoint returns the latest checkpoint that the job's log shows, or 0.
+func (c *comparison) lastCheckpoint() (last int) {
+	for _, match := range finishedStep.FindAllStringSubmatch(c.result.Log, -1) {
+		if step, _ := strconv.Atoi(match[1]); c.job.isCheckpoint(step) {
+			last = max(last, step)
+		}
+	}
+	return last
+}
+
+// difference is one in a file, or in the lines of output about one subject.
+type difference struct{ subject, text string }
+
+// wholeOutput is the subject of a difference in the order of lines, and what a warning calls the output.
+const wholeOutput = "standard output"
+
+func (c *comparison) differences(p prediction) (all []difference) {
+	r := c.result
+	if r.Verdict != Canceled {
+		all = outputDifferences(r.Output, p.output, c.job.ranks() > 1)
+	}
+
+	expected := program.Tree{}
+	for path := range p.returned {
+		expected[path] = path
+	}
+	for _, path := range pathsOf(r.Files, expected) {
+		got := r.Files[path]
+		want, isReturned := p.returned[path]
+		isHarmless := !isReturned && c.job.selects(path) && got == p.end[path]
+		if !isHarmless && !slices.Contains(want.versions, got) {
+			subject := taskPrefix.ReplaceAllString(path, "")
+			all = append(all, difference{subject, fmt.Sprintf("it returns %s as %q, want one of %q", path, got, want.versions)})
+		}
+	}
+	return all
+}
+
+var taskPrefix = regexp.MustCompile(`^task-\d+/`)
+
+func outputDifferences(got, want string, anyOrder bool) (all []difference) {
+	gotLines, wantLines := linesBySubject(got, anyOrder), linesBySubject(want, anyOrder)
+	for _, subject := range pathsOf(gotLines, wantLines) {
+		if gotLines[subject] != wantLines[subject] {
+			all = append(all, difference{subject, fmt.Sprintf("it prints %q, want %q", gotLines[subject], wantLines[subject])})
+		}
+	}
+	if len(all) == 0 && !anyOrder && got != want {
+		all = append(all, difference{wholeOutput, fmt.Sprintf("it prints %q, want %q", got, want)})
+	}
+	return all
+}
+
+func linesBySubject(output string, anyOrder bool) program.Tree {
+	lines := slices.Collect(strings.Lines(output))
+	if anyOrder {
+		slices.Sort(lines)
+	}
+	bySubject := program.Tree{}
+	for _, line := range lines {
+		subject, _, _ := strings.Cut(line, ": ")
+		bySubject[subject] += line
+	}
+	return bySubject
+}
+
+func isVariable(subject string) bool {
+	return subject == string(program.Print) || subject == string(program.Token)
+}
+
+// variableTraits describes a job that has printed the wrong value of a variable.
+func (j *Job) variableTraits() []string {
+	warnings := warningsIn(j.firstAttempt().Messages)
+	if strings.Contains(warnings, program.Variable) || strings.Contains(warnings, program.Credential) {
+		return []string{"variable", "with-warning"}
+	}
+	return []string{"variable"}
+}
+
+// isNamed reports whether a warning excuses a difference. None excuses a missing variable: a job that cannot have one
+// must be refused.
+func (c *comparison) isNamed(subject string) bool {
+	return strings.Contains(c.warnings, wholeOutput) || !isVariable(subject) && strings.Contains(c.warnings, subject)
+}
+
+// traitsOfSubject returns what is special about the file or the variable that differs.
+func (c *comparison) traitsOfSubject(start start, subject string) (traits []string) {
+	if isVariable(subject) {
+		return c.job.variableTraits()
+	}
+	if !c.job.selects(subject) {
+		traits = append(traits, "unreturned")
+	}
+	if subject == c.job.Op.Value(story.Replace) {
+		traits = append(traits, "replaced")
+	}
+	if trait := start.traits[subject]; trait != "" {
+		traits = append(traits, trait)
+	}
+	if len(c.result.Files) == 0 {
+		traits = append(traits, "no-files")
+	}
+	return traits
+}

@@ -1,0 +1,89 @@
+package model
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/meshnode/meshnode/internal/testkit/drawn/program"
+	"github.com/meshnode/meshnode/internal/testkit/drawn/story"
+)
+
+// start is the directory in which a job's tasks begin.
+type start struct {
+	files     program.Tree
+	conflicts []string          // the paths that both the user and a dependency have changed
+	traits    map[string]string // by path, why it has its version, where the user and a dependency disagree
+	isCertain bool              // false if the manual leaves the content open
+}
+
+// start merges what a job is sent with what its dependencies have returned. A side that has changed a path beats one
+// that has not, and a conflict goes to the dependency.
+func (j *Job) start() start {
+	s := start{files: maps.Clone(j.sent), traits: map[string]string{}, isCertain: true}
+	sources := map[string]*Job{} // the latest dependency that has returned each path
+	for _, dependency := range j.dependencies() {
+		if !dependency.outcome.isPredictable() {
+			return start{}
+		}
+		for path := range dependency.outcome.returned {
+			sources[path] = dependency
+		}
+	}
+
+	for path, source := range sources {
+		theirs := source.outcome.returned[path]
+		isPassedOn := !theirs.isChange && source.After != nil
+		if len(theirs.versions) > 1 || isPassedOn || path == j.Op.Value(story.Replace) {
+			return start{}
+		}
+		s.merge(j, path, source)
+	}
+	return s
+}
+
+func (s *start) merge(j *Job, path string, source *Job) {
+	ours := j.sent[path]
+	returned := source.outcome.returned[path]
+	theirs := returned.versions[0]
+	_, wasFetched := j.firstAttempt().knowledge.fetched[source][path]
+
+	switch {
+	case ours == "" || ours == theirs: // a file that was not sent was not removed
+		s.files.Write(path, theirs)
+	case !returned.isChange:
+		s.traits[path] = "unchanged-by-dependency"
+	case wasFetched:
+		s.traits[path] = "changed-since-fetch"
+	default:
+		s.files.Write(path, theirs)
+		if theirs == "" {
+			s.traits[path] = "removed-by-dependency"
+		}
+		if !j.isBase(path, ours) {
+			s.conflicts = append(s.conflicts, path)
+		}
+	}
+}
+
+// isBase reports whether a dependency has started from a version, or has made it.
+func (j *Job) isBase(path, version string) bool {
+	return slices.ContainsFunc(j.dependencies(), func(d *Job) bool {
+		return d.sent[path] == version || slices.Contains(d.outcome.returned[path].versions, version)
+	})
+}
+
+// dependencies returns the chain of jobs that a job comes after, the earliest first.
+func (j *Job) dependencies() []*Job {
+	if j.After == nil {
+		return nil
+	}
+	return append(j.After.dependencies(), j.After)
+}
+
+// firstAttempt returns the job that a retry repeats, or else j.
+func (j *Job) firstAttempt() *Job {
+	if j.isRetry() {
+		return j.Follows
+	}
+	return j
+}

@@ -1,0 +1,130 @@
+package play
+
+import (
+	"slices"
+	"time"
+
+	"github.com/meshnode/meshnode/internal/testkit/drawn/model"
+	"github.com/meshnode/meshnode/internal/testkit/drawn/story"
+)
+
+// agreementTime is how long the news of a job's end may take to reach all nodes.
+const agreementTime = 30 * time.Second
+
+// finish ends all faults, and checks that the mesh then keeps all its promises.
+func (p *player) finish() {
+	p.logf("(the story has ended)")
+	p.recoverAll()
+	p.freeTerminal()
+	if !p.mesh.IsCalm(time.Now(), time.Now()) {
+		p.driver.Settle()
+	}
+	p.isSettled = true
+
+	for _, kind := range []story.Word{story.Service, story.Schedule} {
+		p.checkStanding(kind)
+		p.cancelAll(kind)
+	}
+	for _, j := range p.mesh.Jobs {
+		if j.ID != "" && !j.IsStanding() && !j.Removed {
+			p.checkEnd(j)
+		}
+	}
+	for _, b := range p.others {
+		if b.job.Verdict() != "" || b.job.Kind() == story.Map {
+			p.collect(b)
+		}
+	}
+
+	p.checkEntries()
+	p.checkSecrets()
+	if p.simulation != nil {
+		runs, samples := p.simulation.History()
+		p.fail(p.mesh.CheckRuns(runs, samples, time.Now())...)
+	}
+	if p.expire != nil {
+		p.checkExpiry(*p.expire)
+	}
+}
+
+// checkStanding checks that the services or the schedules are still at work.
+func (p *player) checkStanding(kind story.Word) {
+	for _, j := range p.mesh.Jobs {
+		versions := p.versionsOf(j)
+		mayHaveEnded := slices.ContainsFunc(versions, func(v *model.Job) bool { return !v.Canceled.IsZero() })
+		isFirst := !j.Op.Has(story.Update)
+		if j.Kind() != kind || !isFirst || mayHaveEnded || !p.mesh.ServesAfter(j, time.Now()) {
+			continue
+		}
+
+		began := time.Now()
+		isAtWork := func(v *model.Job) bool { return p.isAtWork(v, began) }
+		if !p.waitUntil(stuckAfter, func() bool { return slices.ContainsFunc(versions, isAtWork) }) {
+			p.failJob(model.Stuck, j, "it has stopped working: %+v", p.statusOn(p.observer(j), versions[len(versions)-1].ID))
+		}
+	}
+}
+
+// versionsOf returns a job and its updates.
+func (p *player) versionsOf(first *model.Job) []*model.Job {
+	versions := []*model.Job{first}
+	for _, j := range p.mesh.Jobs {
+		if j.Op.Has(story.Update) && slices.Contains(versions, j.Follows) {
+			versions = append(versions, j)
+		}
+	}
+	return versions
+}
+
+// isAtWork reports whether a service has a ready replica, or whether a schedule has started a run since some time.
+func (p *player) isAtWork(j *model.Job, since time.Time) bool {
+	if j.Kind() == story.Service {
+		return p.statusOn(p.observer(j), j.ID).Service.Ready > 0
+	}
+	runs, _ := p.simulation.History()
+	return slices.ContainsFunc(model.RunsOf(j, runs), func(r model.Run) bool { return r.Began.After(since) })
+}
+
+// checkEnd checks that a job ends or says why it waits, and that all nodes agree on its result.
+func (p *player) checkEnd(j *model.Job) {
+	n := p.observer(j)
+	wasConcluded := j.Verdict() != ""
+	mustEnd := p.mesh.MustEnd(j, time.Now()) && (j.After == nil || j.After.Verdict() != "")
+	limit := patience
+	if mustEnd {
+		limit = stuckAfter
+	}
+
+	if !p.conclude(j, limit) {
+		if s := p.statusOn(n, j.ID); mustEnd {
+			p.failJob(model.Stuck, j, "it does not end: %+v", s)
+		} else if s.Waiting == "" {
+			p.failJob(model.Unexplained, j, "it waits without a reason: %+v", s)
+		}
+		p.cancel(n, j)
+		return
+	}
+
+	s := p.statusOn(n, j.ID)
+	if wasConcluded && j.WasExact() { // its result must have survived all that has happened since
+		if s.verdict() == "" {
+			p.failJob(model.Disagreement, j, "it had %s, but is now %+v", j.Verdict(), s)
+		} else {
+			p.judge(j, n, s)
+		}
+	}
+	p.checkAgreement(j, s)
+}
+
+func (p *player) checkAgreement(j *model.Job, want status) {
+	for _, n := range p.mesh.Members() {
+		var got status
+		agrees := p.waitUntil(agreementTime, func() bool {
+			got = p.statusOn(n, j.ID)
+			return got.verdict() == want.verdict()
+		})
+		if !agrees {
+			p.failJob(model.Disagreement, j, "it has %s, but %s says %+v", want.verdict(), n.Name(), got)
+		}
+	}
+}

@@ -1,0 +1,263 @@
+package play
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"regexp"
+	"slices"
+	"time"
+
+	"github.com/meshnode/meshnode/internal/testkit/drawn/model"
+	"github.com/meshnode/meshnode/internal/testkit/drawn/program"
+	"github.com/meshnode/meshnode/internal/testkit/drawn/story"
+)
+
+// copyInterval separates the submissions of equal jobs, so that their order is beyond doubt.
+const copyInterval = 50 * time.Millisecond
+
+var jobID = regexp.MustCompile(`\bbafyrei[a-z2-7]{52}\b`)
+
+// submitNew plays an operation that has a script of its own.
+func (p *player) submitNew(user *model.Node, op story.Op) bool {
+	script := program.Script{Name: op.Target, Steps: op.Steps, OwnCheckpoint: op.Has(story.OwnCheckpoint)}
+	p.project(user).Write(script.File(), script.Shell())
+	return p.submitCopies(model.Job{Op: op, Script: script, Owner: user})
+}
+
+// crowd submits a script for each slot of each worker.
+func (p *player) crowd(user *model.Node, op story.Op) bool {
+	for _, n := range p.mesh.Members() {
+		each := story.Op{Verb: story.Script, Steps: op.Steps}.With(story.Crowd, "").With(story.On, n.Name())
+		for slot := range n.Slots() {
+			each.Target = fmt.Sprintf("%s-%s-%d", op.Target, n.Name(), slot)
+			p.submitNew(user, each)
+		}
+	}
+	return true
+}
+
+// submitAgain submits a job's script as it is now, or the next version of a service.
+func (p *player) submitAgain(op story.Op) bool {
+	earlier := p.mesh.Job(op.Value(story.Of))
+	if earlier == nil || (op.Verb == story.Update) != (earlier.Kind() == story.Service) {
+		return false
+	}
+
+	j := model.Job{Op: earlier.Op, Owner: earlier.Owner, Follows: earlier}
+	j.Op = j.Op.Without(story.Again, story.Update, story.Retry, story.Fixed, story.Replace, story.Resume).With(op.Verb, "")
+	j.Op.Target = op.Target
+	project := p.project(j.Owner)
+	if op.Verb == story.Update {
+		if !earlier.Canceled.IsZero() {
+			return false
+		}
+		j.Script = program.Script{Name: op.Target, Steps: op.Steps}
+		project.Write(j.Script.File(), j.Script.Shell())
+	} else {
+		var err error
+		j.Script, err = program.ParseShell(project.Read(earlier.Script.File()))
+		must(err)
+	}
+	j.Op.Steps = j.Script.Steps
+	return p.submitCopies(j)
+}
+
+// submitCopies submits a job as often as its options say. The last copy has the job's name.
+func (p *player) submitCopies(j model.Job) bool {
+	if p.mesh.Job(j.Name()) != nil {
+		return false
+	}
+	p.dropUnusableOptions(&j)
+	for i := 1; i < j.Op.Number(story.Copies, 1); i++ {
+		twin := j
+		twin.Op.Target = fmt.Sprintf("%s-%d", j.Name(), i)
+		if !p.submit(&twin) {
+			return false
+		}
+		time.Sleep(copyInterval)
+	}
+	return p.submit(&j)
+}
+
+// dropUnusableOptions removes the options that name what the story lacks by now, and finds the job's dependency.
+func (p *player) dropUnusableOptions(j *model.Job) {
+	if j.Op.Has(story.File) && p.project(j.Owner).Read(j.Op.Value(story.File)) == "" {
+		j.Op = j.Op.Without(story.File)
+	}
+	if p.mesh.Node(j.Op.Value(story.On)) == nil {
+		j.Op = j.Op.Without(story.On)
+	}
+
+	after := p.mesh.Job(j.Op.Value(story.After))
+	if after != nil && after.Owner == j.Owner && after.ID != "" && !after.IsStanding() && !after.Removed {
+		j.After = after
+	} else {
+		j.Op = j.Op.Without(story.After)
+	}
+}
+
+// submit submits one job, and reports whether it may have been accepted.
+func (p *player) submit(j *model.Job) bool {
+	j.Submitted = time.Now()
+	before := list(p.projectDir(j.Owner))
+	j.Capture(before.Files)
+
+	switch {
+	case j.Kind() == story.Map:
+		p.startMap(j)
+		return true
+	case j.Kind() == story.Call:
+		return p.call(j)
+	case (j.Kind() == story.Each || j.Op.Has(story.Wait)) && !j.Op.HasConflict():
+		return p.submitInForeground(j, before)
+	}
+	return p.accept(j, p.runInProject(j.Owner, p.submitArgs(j)...))
+}
+
+// accept adds a job to the model if the reply to its submission has its ID.
+func (p *player) accept(j *model.Job, reply Reply) bool {
+	j.Messages = reply.Stderr
+	j.ID = jobID.FindString(reply.Stdout)
+	accepted := reply.Status == 0 && j.ID != ""
+	p.meetJob(j)
+	p.fail(p.mesh.CheckSubmission(j, accepted, time.Now())...)
+	if accepted {
+		p.mesh.Jobs = append(p.mesh.Jobs, j)
+	}
+	return accepted
+}
+
+func (p *player) meetJob(j *model.Job) {
+	concerned := []*model.Job{j}
+	for _, earlier := range []*model.Job{j.After, j.Follows} {
+		if earlier != nil {
+			concerned = append(concerned, earlier)
+		}
+	}
+	p.meet(j.Op.Words(), concerned...)
+}
+
+func (p *player) call(j *model.Job) bool {
+	ctx, cancel := context.WithTimeout(p.ctx, stuckAfter)
+	defer cancel()
+	id, err := p.simulation.Call(ctx, j)
+	if err != nil {
+		p.logf("  %v", err)
+		return p.accept(j, Reply{Stderr: err.Error(), Status: 1})
+	}
+	return p.accept(j, Reply{Stdout: id})
+}
+
+// submitInForeground starts a command that waits for its job, and writes that job's files.
+func (p *player) submitInForeground(j *model.Job, before model.Listing) bool {
+	if !p.mesh.MustEnd(j, time.Now()) {
+		return false
+	}
+	p.meetJob(j)
+	p.mesh.Jobs = append(p.mesh.Jobs, j)
+
+	command := p.inProject(j.Owner, p.submitArgs(j))
+	b := &background{job: j, node: j.Owner, args: command.Args}
+	b.check = func(reply Reply) { p.checkForeground(j, before, reply) }
+	p.foreground = p.start(b, func(ctx context.Context) Reply { return p.driver.Run(ctx, command) })
+
+	p.waitUntil(patience, func() bool { return p.findID(j) || b.isDone() })
+	return true
+}
+
+// findID asks for the ID of a job whose submission has not printed it, and reports whether the job has one.
+func (p *player) findID(j *model.Job) bool {
+	if j.ID != "" {
+		return true
+	}
+
+	var jobs []status
+	reply := p.runQuietly(Command{Node: j.Owner.Name(), Args: []string{"job", "ls", "--json"}})
+	_ = json.Unmarshal([]byte(reply.Stdout), &jobs) // a failed command lists nothing
+	for _, s := range jobs {
+		if s.Name == j.Name() {
+			j.ID = s.Job
+		}
+	}
+	return j.ID != ""
+}
+
+func (p *player) checkForeground(j *model.Job, before model.Listing, reply Reply) {
+	j.Messages = reply.Stderr
+	if !p.findID(j) {
+		p.mesh.Jobs = slices.DeleteFunc(p.mesh.Jobs, func(other *model.Job) bool { return other == j })
+		p.fail(p.mesh.CheckSubmission(j, false, time.Now())...)
+		return
+	}
+
+	if !p.conclude(j, patience) {
+		return
+	}
+	isCalm := p.mesh.IsCalm(j.Submitted, time.Now())
+	if (reply.Status == 0) != (j.Verdict() == model.Succeeded) && (isCalm || reply.Status == 0) {
+		p.failJob(model.WrongStatus, j, "it has %s, but its submission has the status %d: %s", j.Verdict(), reply.Status, reply.Stderr)
+	}
+	p.checkFetch(j, before, reply, true)
+}
+
+// startMap runs a map beside the story. It need not survive a fault of its own node, nor a broken worker.
+func (p *player) startMap(j *model.Job) {
+	p.meetJob(j)
+	p.mesh.Jobs = append(p.mesh.Jobs, j)
+
+	b := &background{job: j, node: j.Owner, args: []string{"(map)"}}
+	b.check = func(reply Reply) {
+		now := time.Now()
+		mayFail := j.Owner.Slots() == 0 && !p.mesh.IsCalm(j.Submitted, now) || p.mesh.Suffered(j.Owner, j.Submitted, now)
+		if reply.Status == 0 && reply.Stdout != fmt.Sprint(j.Indexes()) {
+			p.failJob(model.WrongResult, j, "the map returns %s", reply.Stdout)
+		} else if reply.Status != 0 && !mayFail && !p.wasAnyBroken(j) {
+			p.failJob(model.WrongVerdict, j, "the map fails: %s", reply.Stderr)
+		}
+	}
+	p.others = append(p.others, p.start(b, func(ctx context.Context) Reply {
+		indexes, err := p.simulation.Map(ctx, j)
+		if err != nil {
+			return Reply{Stderr: err.Error(), Status: 1}
+		}
+		return Reply{Stdout: fmt.Sprint(indexes)}
+	}))
+}
+
+// retry repeats a job that has ended without success.
+func (p *player) retry(op story.Op) bool {
+	first := p.mesh.Job(op.Value(story.Of))
+	if first == nil || first.Op.Has(story.Retry) || first.Removed || p.mesh.Job(op.Target) != nil {
+		return false
+	}
+	hasCommands := first.Kind() == story.Script || first.Kind() == story.Each
+	if !hasCommands || !p.conclude(first, patience) || first.Verdict() == model.Succeeded {
+		return false
+	}
+	if first.After != nil && (first.After.Removed || first.After.Verdict() != model.Succeeded) {
+		return false
+	}
+
+	j := &model.Job{Op: first.Op.Without(story.Wait, story.Again), Script: first.Script, Owner: first.Owner, After: first.After, Follows: first}
+	j.Op.Target = op.Target
+	j.Op = j.Op.With(story.Retry, "")
+	project := p.project(j.Owner)
+	if op.Has(story.Fixed) {
+		j.Script = first.Script.Fixed()
+		j.Op.Steps = j.Script.Steps
+		j.Op = j.Op.With(story.Fixed, "")
+		project.Write(j.Script.File(), j.Script.Shell())
+	}
+	if path := op.Value(story.Replace); first.Sends(path) {
+		j.Op = j.Op.With(story.Replace, path)
+		project.Write(path, j.Owner.Project.NewEdit())
+	}
+	if op.Has(story.Resume) {
+		j.Op = j.Op.With(story.Resume, "")
+	}
+
+	j.Submitted = time.Now()
+	j.Capture(list(p.projectDir(j.Owner)).Files)
+	return p.accept(j, p.runInProject(j.Owner, retryArgs(j)...))
+}

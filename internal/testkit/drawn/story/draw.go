@@ -1,0 +1,237 @@
+package story
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strconv"
+	"time"
+)
+
+// Files are the names that programs and users touch. A project begins with the first two.
+var Files = []string{"in.txt", "cfg.txt", "out.txt", "sub/log.txt"}
+
+// size holds the ranges from which a driver's stories are drawn. Real time is dearer than virtual time.
+type size struct {
+	nodes, ops   []int
+	sleeps, idle []time.Duration
+}
+
+var sizes = map[Driver]size{
+	InMesh: {
+		nodes:  []int{1, 1, 2, 2, 2, 3, 3, 3, 4, 4, 5, 8},
+		ops:    []int{8, 12, 16, 24},
+		sleeps: []time.Duration{time.Second, 3 * time.Second, 6 * time.Second, 12 * time.Second},
+		idle:   []time.Duration{time.Second, 2 * time.Second, 5 * time.Second, 20 * time.Second, 90 * time.Second},
+	},
+	InProject: {
+		nodes:  []int{3, 3, 4},
+		ops:    []int{8, 12, 16},
+		sleeps: []time.Duration{time.Second, 2 * time.Second, 3 * time.Second},
+		idle:   []time.Duration{time.Second, 2 * time.Second},
+	},
+}
+
+// generator draws one story. It knows what it has drawn, but not what comes of it.
+type generator struct {
+	rand    *rand.Rand
+	size    size
+	enabled []Word
+	files   []string // the Files that this story uses
+	story   Story
+
+	users   []string // the nodes at which users work; the first does most
+	members []string
+	late    []string // the nodes that have yet to join
+	down    []string // the nodes that have yet to recover
+	jobs    []Op     // a sequel has the verb, options and steps of its first job here
+}
+
+// Draw returns the story of a seed. The seed first enables a random subset of the driver's features, because rare
+// pairs hardly ever meet while all features compete for a story's few operations.
+func Draw(d Driver, seed uint64) Story {
+	g := &generator{rand: rand.New(rand.NewPCG(seed, uint64(len(d)))), size: sizes[d]}
+	g.enable(d.Features())
+	g.drawFiles()
+	g.drawNodes()
+
+	g.drawJob()
+	for range pick(g, g.size.ops) {
+		g.drawOp()
+	}
+	if g.has(Expire) && g.chance(0.5) {
+		g.add(Op{Verb: Expire, Target: "9600h"})
+	}
+	return g.story
+}
+
+func (g *generator) enable(features []Word) {
+	density := pick(g, []float64{0.25, 0.5, 0.5, 0.75})
+	for _, feature := range features {
+		isBasic := feature == Script || slices.Contains(steps, feature) || slices.Contains(retryOptions, feature)
+		if g.chance(density) || isBasic && g.chance(0.6) {
+			g.enabled = append(g.enabled, feature)
+		}
+	}
+}
+
+// drawFiles chooses only a few files, so that operations often concern the same one.
+func (g *generator) drawFiles() {
+	for _, i := range g.rand.Perm(len(Files))[:pick(g, []int{1, 2, 2, 3})] {
+		g.files = append(g.files, Files[i])
+	}
+}
+
+func (g *generator) drawNodes() {
+	for i := range pick(g, g.size.nodes) {
+		op := g.drawNode(i)
+		g.add(op)
+		if op.Has(Late) {
+			g.late = append(g.late, op.Target)
+			continue
+		}
+
+		g.members = append(g.members, op.Target)
+		if op.Has(Guest) {
+			g.users = slices.Insert(g.users, 0, op.Target)
+		} else if !op.Has(Release) {
+			g.users = slices.Insert(g.users, g.rand.IntN(len(g.users)+1), op.Target)
+		}
+	}
+}
+
+func (g *generator) drawNode(i int) Op {
+	op := Op{Verb: Node, Target: fmt.Sprint("n", i)}
+	if i > 0 && g.maybe(Laptop, 0.4) {
+		op = op.With(Laptop, "")
+	}
+	if i > 0 && g.maybe(Guest, 0.35) {
+		return op.With(Guest, "")
+	}
+
+	if g.maybe(Slots, 0.6) {
+		op = op.With(Slots, strconv.Itoa(2+g.rand.IntN(2)))
+	}
+	for _, option := range []Word{GPUs, Sandbox} {
+		if g.maybe(option, 0.5) {
+			op = op.With(option, "")
+		}
+	}
+	if i == 0 {
+		return op
+	}
+
+	if g.maybe(Far, 0.4) {
+		op = op.With(Far, "")
+	}
+	for _, option := range []Word{Quota, Release} {
+		if g.maybe(option, 0.5) && !g.anyNodeHas(option) {
+			op = op.With(option, "")
+		}
+	}
+	if g.maybe(Join, 0.35) {
+		op = op.With(Late, "")
+	}
+	return op
+}
+
+// drawOp draws the next operation. The later choices take over if the seed has enabled nothing for an earlier one.
+func (g *generator) drawOp() {
+	choices := []func() bool{g.drawFault, g.drawRecovery, g.drawSequel, g.drawAction, g.drawAction, g.drawAction, g.drawJob, g.drawJob}
+	for _, choice := range choices[g.rand.IntN(len(choices)):] {
+		if choice() {
+			return
+		}
+	}
+}
+
+func (g *generator) drawFault() bool {
+	verb, ok := g.pickEnabled(faults)
+	if !ok || verb == Join && len(g.late) == 0 {
+		return false
+	}
+
+	node := pick(g, g.members)
+	switch verb {
+	case Join:
+		node = g.late[0]
+		g.late = g.late[1:]
+		g.members = append(g.members, node)
+	case Drain, Lose:
+	default:
+		g.down = append(g.down, node)
+	}
+	g.add(Op{Verb: verb, Target: node})
+	g.maybeIdle(0.5)
+	return true
+}
+
+func (g *generator) drawRecovery() bool {
+	if len(g.down) == 0 {
+		return false
+	}
+	g.add(Op{Verb: Recover, Target: g.down[0]})
+	g.down = g.down[1:]
+	g.maybeIdle(0.3)
+	return true
+}
+
+func (g *generator) drawAction() bool {
+	verb, ok := g.pickEnabled(slices.Concat(actions, []Word{Edit, Fetch, Fetch}))
+	if !ok {
+		return false
+	}
+
+	job := g.recentJob()
+	op := Op{Verb: verb, Target: job.Target}
+	switch verb {
+	case Edit, Delete:
+		op = Op{Verb: verb, Target: pick(g, g.files)}.With(By, job.Value(By))
+	case Rename:
+		op = Op{Verb: verb, Target: pick(g, g.files)}.With(By, job.Value(By)).With(To, pick(g, Files))
+	case Export:
+		op = Op{Verb: verb, Target: "variable"}.With(By, job.Value(By))
+	case Watch, Cancel, Discard:
+		if g.chance(0.3) {
+			op = op.With(By, pick(g, g.users))
+		}
+	case Put, Set:
+		op = Op{Verb: verb, Target: pick(g, []string{"a", "b"})}.With(By, pick(g, g.users))
+	case Collect:
+		op.Target = pick(g, g.members)
+	case Expire: // it comes last
+		return false
+	}
+	g.add(op)
+	return true
+}
+
+func (g *generator) maybeIdle(p float64) {
+	if g.chance(p) {
+		g.add(Op{Verb: Idle, Target: pick(g, g.size.idle).String()})
+	}
+}
+
+func (g *generator) add(op Op) { g.story = append(g.story, op) }
+
+func (g *generator) anyNodeHas(option Word) bool {
+	return slices.ContainsFunc(g.story.Nodes(), func(node Op) bool { return node.Has(option) })
+}
+
+func (g *generator) has(feature Word) bool { return slices.Contains(g.enabled, feature) }
+
+func (g *generator) chance(p float64) bool { return g.rand.Float64() < p }
+
+// maybe is like chance for an enabled feature, and otherwise false.
+func (g *generator) maybe(feature Word, p float64) bool { return g.has(feature) && g.chance(p) }
+
+// pickEnabled returns one of the features that the seed has enabled, if there is any.
+func (g *generator) pickEnabled(features []Word) (_ Word, ok bool) {
+	features = slices.DeleteFunc(slices.Clone(features), func(w Word) bool { return !g.has(w) })
+	if len(features) == 0 {
+		return "", false
+	}
+	return pick(g, features), true
+}
+
+func pick[T any](g *generator, choices []T) T { return choices[g.rand.IntN(len(choices))] }
