@@ -27,6 +27,18 @@ class TestRedaction(unittest.TestCase):
         secrets = Secrets(["admin", "admin:hunter2"])
         self.assertEqual(secrets.text("\x1b[1madmin:\x1b[31mhunter2\x1b[m!"), "\x1b[1m***\x1b[m!")
 
+    def test_wrapped_secrets(self) -> None:
+        secrets = Secrets(["hunter2", "correct horse", "1234"])
+        for text, want in {
+            "<hunt\ner2>": "<***>",
+            "<h\r\n  unte\r\n  r2>": "<***>",
+            "│ hunt \x1b[31m│\x1b[m\n│ er2 │": "│ *** │",
+            repr("hunt\r\ner2"): "'***'",
+            "correct\nhorse": "***",
+            "hunt er2, hunt\ned, 12\n34": "hunt er2, hunt\ned, 12\n34",
+        }.items():
+            self.assertEqual(secrets.copy([text, text.encode()]), [want, want.encode()])
+
     def test_bytes_need_not_be_text(self):
         secrets = Secrets([os.fsdecode(b"hunter2\xc3")])
         self.assertEqual(secrets.copy([b"hunter2\xc3\xa9", bytearray(b"\xffhunter2\xc3")]), [b"***\xa9", b"\xff***"])

@@ -20,15 +20,16 @@ const minLine = 8
 
 // Writer replaces the given values in the data that passes through it. Its output does not depend
 // on how the data is divided into writes, because it holds back an ending that may be the start of
-// a value. It also finds a value that color codes interrupt, and keeps those codes.
+// a value. It also finds a value that color codes or line breaks interrupt, and keeps those.
 type Writer struct {
 	w        io.Writer
 	patterns [][]byte
 
-	mu     sync.Mutex
-	held   []byte // never begins inside a color code
-	hidden []bool // for each byte of held, whether it is known to belong to a value
-	marked bool   // the last byte before held was redacted
+	mu      sync.Mutex
+	held    []byte // never begins inside a color code
+	hidden  []bool // for each byte of held, whether it is known to belong to a value
+	written int    // how many bytes of held were written, and are kept because a wrapped value may start in them
+	marked  bool   // the last byte that was written was redacted
 }
 
 // NewWriter returns a Writer that writes to w. The caller must call Flush after the last write.
@@ -70,7 +71,8 @@ func (w *Writer) Write(p []byte) (int, error) {
 	defer w.mu.Unlock()
 	w.held = append(w.held, p...)
 	w.hidden = append(w.hidden, make([]bool, len(p))...)
-	if err := w.release(w.scan()); err != nil {
+	needed, decided := w.scan()
+	if err := w.release(decided, needed); err != nil {
 		return 0, err
 	}
 	return len(p), nil
@@ -80,42 +82,51 @@ func (w *Writer) Write(p []byte) (int, error) {
 func (w *Writer) Flush() error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return w.release(len(w.held))
+	return w.release(len(w.held), len(w.held))
 }
 
 // Holding reports whether any bytes are held back.
 func (w *Writer) Holding() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return len(w.held) > 0
+	return len(w.held) > w.written
 }
 
-// scan marks the held bytes that belong to a value. It returns how many of the held bytes no further data can change.
-func (w *Writer) scan() (decided int) {
+// scan marks the held bytes that belong to a value. It returns the offset of the first one that later scans
+// need, and how many of them no further data can change.
+func (w *Writer) scan() (needed, decided int) {
+	needed = len(w.held)
 	decided = len(w.held)
 	for _, v := range views(w.held) {
 		for _, p := range w.patterns {
 			v.hide(p, w.hidden)
 			decided = min(decided, v.undecided(p))
+			if isWrappable(p) {
+				begun, undecided := v.hideWrapped(p, w.hidden)
+				needed = min(needed, begun)
+				decided = min(decided, undecided)
+			}
 		}
 	}
-	return outsideCode(w.held, decided)
+	decided = max(outsideCode(w.held, decided), w.written)
+	return outsideCode(w.held, min(needed, decided)), decided
 }
 
-// release writes the first n held bytes.
-func (w *Writer) release(n int) error {
-	out := make([]byte, 0, n)
-	for i, b := range w.held[:n] {
+// release writes the held bytes before the offset decided, and forgets those before the offset needed.
+func (w *Writer) release(decided, needed int) error {
+	out := make([]byte, 0, decided-w.written)
+	for i := w.written; i < decided; i++ {
 		switch {
 		case !w.hidden[i]:
-			out = append(out, b)
+			out = append(out, w.held[i])
 		case !w.marked:
 			out = append(out, Mark...)
 		}
 		w.marked = w.hidden[i]
 	}
-	w.held = slices.Delete(w.held, 0, n)
-	w.hidden = slices.Delete(w.hidden, 0, n)
+	w.held = slices.Delete(w.held, 0, needed)
+	w.hidden = slices.Delete(w.hidden, 0, needed)
+	w.written = decided - needed
 	if len(out) == 0 {
 		return nil
 	}

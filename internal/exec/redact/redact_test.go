@@ -25,6 +25,18 @@ func TestString(t *testing.T) {
 		{"highlighted by grep", "\x1b[01;31m\x1b[Khunt\x1b[m\x1b[Ker2!", "\x1b[01;31m\x1b[K***\x1b[m\x1b[K***!", []string{"hunter2"}},
 		{"a colored prefix", "hun\x1b[1mted\x1b[", "hun\x1b[1mted\x1b[", []string{"hunter2"}},
 		{"after a broken color code", "\x1b[1marker", "\x1b[***", []string{"1marker"}},
+		{"wrapped", "key: hunt\ner2!", "key: ***\n***!", []string{"hunter2"}},
+		{"wrapped twice, with CRLF", "hunt\r\n\ter\r\n  2\r\n", "***\r\n\t***\r\n  ***\r\n", []string{"hunter2"}},
+		{"wrapped in a box", "│ 'hunte  │ │\n│ │ r2' │", "│ '***  │ │\n│ │ ***' │", []string{"hunter2"}},
+		{"wrapped in colors", "hunt \x1b[31m|\x1b[m\n\x1b[31m|\x1b[m er2", "*** \x1b[31m|\x1b[m\n\x1b[31m|\x1b[m ***", []string{"hunter2"}},
+		{"wrapped at its own space", "correct\n  horse", "***\n  ***", []string{"correct horse"}},
+		{"wrapped at its own bar", "| left| |\n| |right |", "| *** |\n| |*** |", []string{"left||right"}},
+		{"wrapped after a short start", "hun\nter2", "hun\n***", []string{"hunter2"}},
+		{"one of its lines wrapped", "first\n-line", "***\n***", []string{"first-line\nsecond-line"}},
+		{"a wrapped prefix", "hunt\n  ed\n", "hunt\n  ed\n", []string{"hunter2"}},
+		{"apart on one line", "hunt er2", "hunt er2", []string{"hunter2"}},
+		{"apart by an empty line", "hunt\n\ner2", "hunt\n\ner2", []string{"hunter2"}},
+		{"too short to be wrapped", "1\n2\n3\n4\n", "1\n2\n3\n4\n", []string{"1234"}},
 		{"indented lines", "> {\n> first-line\n> second-line\n", "> {\n> ***\n> ***\n", []string{"{\nfirst-line\nsecond-line\n}"}},
 	} {
 		if got := String(c.text, c.values); got != c.want {
@@ -34,10 +46,65 @@ func TestString(t *testing.T) {
 }
 
 func TestOrdinaryOutputIsNotDelayed(t *testing.T) {
-	var out strings.Builder
-	if _, err := NewWriter(&out, []string{"hunter2"}).Write([]byte("50% done\nhun")); err != nil || out.String() != "50% done\n" {
-		t.Fatalf("wrote %q, %v", out.String(), err)
+	for _, c := range []struct{ written, held string }{
+		{"50% done\n", "hun"},
+		{"one epoch\n", ""},
+		{"│ a shotgun, or a hun │\r\n", ""},
+		{"the ", "hunt\n"},
+		{"the hunt\nis over\n", ""},
+		{"the hunt\n\n", ""},
+		{"hunt\n" + strings.Repeat(" ", maxMarginBytes), ""},
+	} {
+		var out strings.Builder
+		w := NewWriter(&out, []string{"hunter2"})
+		_, err := w.Write([]byte(c.written + c.held))
+		if err != nil || out.String() != c.written || w.Holding() != (c.held != "") {
+			t.Errorf("%.40q: wrote %.40q, %v", c, out.String(), err)
+		}
 	}
+}
+
+func TestWrappingDoesNotRevealAValue(t *testing.T) {
+	const value = "0123456789abcdefghij"
+	breaks := rapid.SampledFrom([]string{"\n", "\r\n", "\n    ", "  │\n│ ", " \x1b[31m┃\x1b[m\n\x1b[31m┃\x1b[m ", " \\\n> "})
+	rapid.Check(t, func(t *rapid.T) {
+		first := rapid.IntRange(maxShownStart+1, len(value)-1).Draw(t, "first")
+		text, want := "<"+value[:first], "<"+Mark
+		for piece := range slices.Chunk([]byte(value[first:]), rapid.IntRange(1, len(value)).Draw(t, "width")) {
+			between := breaks.Draw(t, "break")
+			text += between + string(piece)
+			want += between + Mark
+		}
+		if got := inChunks(t, text+">", []string{value}); got != want+">" {
+			t.Fatalf("%q became %q", text, got)
+		}
+	})
+}
+
+func TestWrappedOutputInAnyChunks(t *testing.T) {
+	pieces := []string{"a", "a", "aa", "aaa", "b", "ab", " ", "|", "\n", "\n", "│", "\xe2", "\x1b[m", "\x1b"}
+	rapid.Check(t, func(t *rapid.T) {
+		values := rapid.SliceOfN(rapid.StringMatching(`[a|]a[ab |]aa[ab][a|]?`), 1, 3).Draw(t, "values")
+		text := strings.Join(rapid.SliceOfN(rapid.SampledFrom(pieces), 20, 200).Draw(t, "text"), "")
+		if got, want := inChunks(t, text, values), String(text, values); got != want {
+			t.Fatalf("got %q in chunks, and %q at once", got, want)
+		}
+	})
+}
+
+// inChunks redacts a text in writes of a random size.
+func inChunks(t *rapid.T, text string, values []string) string {
+	var got strings.Builder
+	w := NewWriter(&got, values)
+	for chunk := range slices.Chunk([]byte(text), rapid.IntRange(1, 7).Draw(t, "size")) {
+		if _, err := w.Write(chunk); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := w.Flush(); err != nil {
+		t.Fatal(err)
+	}
+	return got.String()
 }
 
 // TestAnyChunks compares the Writer with a simple model, wherever the writes are divided.
@@ -80,23 +147,13 @@ func TestColoredOutputInAnyChunks(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		values := rapid.SliceOfN(rapid.StringMatching(`[am1]{1,4}`), 1, 3).Draw(t, "values")
 		text := strings.Join(rapid.SliceOfN(rapid.SampledFrom(pieces), 10, 60).Draw(t, "text"), "")
-		var got strings.Builder
-		w := NewWriter(&got, values)
-		for chunk := range slices.Chunk([]byte(text), rapid.IntRange(1, 7).Draw(t, "size")) {
-			if _, err := w.Write(chunk); err != nil {
-				t.Fatal(err)
-			}
-		}
-		if err := w.Flush(); err != nil {
-			t.Fatal(err)
-		}
-
-		if want := String(text, values); got.String() != want {
-			t.Fatalf("got %q in chunks, and %q at once", got.String(), want)
+		got := inChunks(t, text, values)
+		if want := String(text, values); got != want {
+			t.Fatalf("got %q in chunks, and %q at once", got, want)
 		}
 		for _, v := range values {
-			if strings.Contains(got.String(), v) {
-				t.Fatalf("%q has the value %q", got.String(), v)
+			if strings.Contains(got, v) {
+				t.Fatalf("%q has the value %q", got, v)
 			}
 		}
 	})

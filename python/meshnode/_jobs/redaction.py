@@ -11,7 +11,7 @@ import os
 import pickle
 import re
 import types
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 from typing import Any
 
 from . import records
@@ -25,7 +25,17 @@ _MARK = "***"
 _MIN_LINE = 8
 
 # The sequences with which programs highlight text, also as repr and JSON quote them.
-_COLOR_CODE = re.compile(r"(?:\x1b|\\x1b|\\u001b)\[[0-9;:]{0,64}[mK]")
+_COLOR_CODE = r"(?:\x1b|\\x1b|\\u001b)\[[0-9;:]{0,64}[mK]"
+
+# The length from which a value is also found across lines. Shorter ones would match ordinary text.
+_MIN_WRAPPED = 6
+
+# The padding and the borders around a line break. The last choice is a border in bytes that are read as Latin-1.
+_MARGIN = r"[ \t\r|>#\\\u2500-\u257f]|\xe2[\x94\x95][\x80-\xbf]"
+
+_COLORS = re.compile(f"(?:{_COLOR_CODE})*")
+_MARGINS = re.compile(f"(?:{_COLOR_CODE}|{_MARGIN})*")
+_LINE_BREAK = re.compile(rf"{_MARGINS.pattern}(?:\n|\\n|\\r\\n){_MARGINS.pattern}")
 
 
 class Secrets:
@@ -37,22 +47,22 @@ class Secrets:
             lines = [line for line in map(str.strip, value.splitlines()) if len(line) >= _MIN_LINE]
             for text in (value, value.strip(), *lines):  # messages often quote their arguments
                 forms |= {text, repr(text)[1:-1], repr(os.fsencode(text))[2:-1], json.dumps(text)[1:-1]}
-        self._pattern = "|".join(map(re.escape, sorted(forms - {""}, key=len, reverse=True)))
+        self._forms = sorted(forms - {""})
 
     @classmethod
     def of_task(cls) -> Secrets:
         return cls(os.environ.get(name, "") for name in os.environ.get(NAMES, "").split(",") if name)
 
     def text(self, text: str) -> str:
-        return _hide(self._pattern, text) if self._pattern else text
+        return _hide(self._forms, text)
 
     def summary(self, value: Any) -> str:
         """Describes a value. An abbreviation could contain part of a secret, which would not be recognized."""
-        return f"<{type(value).__qualname__}>" if self._pattern else records.summary(value)
+        return f"<{type(value).__qualname__}>" if self._forms else records.summary(value)
 
     def copy(self, value: Any) -> Any:
         """Returns a copy of value whose strings and bytes are redacted. It raises if value cannot be pickled."""
-        if not self._pattern:
+        if not self._forms:
             return value
         replacements: list[Any] = []
         redact = self._redact
@@ -79,30 +89,54 @@ class Secrets:
         if type(obj) is str:
             new = self.text(obj)
         elif type(obj) in (bytes, bytearray):
-            pattern = os.fsencode(self._pattern).decode("latin-1")  # one character for each byte
-            text = _hide(pattern, obj.decode("latin-1"))
+            forms = [os.fsencode(form).decode("latin-1") for form in self._forms]  # one character for each byte
+            text = _hide(forms, obj.decode("latin-1"))
             new = type(obj)(text, "latin-1")
         else:
             return obj
         return obj if new == obj else new
 
 
-def _hide(pattern: str, text: str) -> str:
-    """Replaces the matches of pattern, along with any color codes that interrupt them."""
-    codes = _COLOR_CODE.findall(text)
-    if not codes:
-        return re.sub(pattern, _MARK, text)
-
-    pieces = _COLOR_CODE.split(text)
-    inside: set[int] = set()  # the offsets in the plain text that divide a match
-    for match in re.finditer(pattern, "".join(pieces)):
-        inside.update(range(match.start() + 1, match.end()))
-
+def _hide(values: Iterable[str], text: str) -> str:
+    """Replaces the values, along with any color codes and line breaks that interrupt them."""
     kept = []
-    offset = 0
-    for piece, code in zip(pieces, [*codes, ""]):
-        kept.append(piece)
-        offset += len(piece)
-        if offset not in inside:
-            kept.append(code)
-    return re.sub(pattern, _MARK, "".join(kept))
+    done = 0
+    for start, end in sorted(span for value in values for span in _occurrences(value, text)):
+        if start >= done:
+            kept += [text[done:start], _MARK]
+        done = max(done, end)
+    return "".join(kept) + text[done:]
+
+
+def _occurrences(value: str, text: str) -> Iterator[tuple[int, int]]:
+    """Yields the start and the end of each occurrence of a value."""
+    first, second = re.escape(value[0]), re.escape(value[1:2])
+    for candidate in re.finditer(rf"{first}(?={second}|\x1b|\n|{_MARGIN})", text):
+        start = candidate.start()
+        if text.startswith(value, start):
+            yield start, start + len(value)
+        elif end := _interrupted_end(value, text, start):
+            yield start, end
+
+
+def _interrupted_end(value: str, text: str, at: int) -> int | None:
+    """Returns the end of the value if the text has it at an offset, apart from color codes and line breaks."""
+    found = 0  # how much of the value
+    while found < len(value):
+        at = _skip(_COLORS, text, at)
+        if text.startswith(value[found], at):
+            at += 1
+            found += 1
+            continue
+
+        line_break = _LINE_BREAK.match(text, at)
+        if not line_break or len(value) < _MIN_WRAPPED:
+            return None
+        at = line_break.end()
+        found = _skip(_MARGINS, value, found)  # its own spaces and bars cannot be told from a margin
+    return at
+
+
+def _skip(pattern: re.Pattern[str], text: str, at: int) -> int:
+    match = pattern.match(text, at)
+    return match.end() if match else at

@@ -1,0 +1,161 @@
+package redact
+
+import (
+	"bytes"
+	"strings"
+	"unicode/utf8"
+)
+
+// A program that wraps a value puts a line break into it, often with margins: padding and a border before the
+// break, and a border and indentation after it.
+
+const (
+	// minWrapped is the length from which a value is also found across lines. Shorter ones would match ordinary
+	// output.
+	minWrapped = 6
+	// maxShownStart is the length up to which the start of a wrapped value stays visible before the first break.
+	// Many ordinary lines end with so little of a value, and must not wait for the next line.
+	maxShownStart = 3
+	// maxMarginBytes is how many bytes of breaks and margins may interrupt one value. It bounds what a Writer
+	// holds back.
+	maxMarginBytes = 16 << 10
+)
+
+// span is the part of a view's text from start up to end.
+type span struct{ start, end int }
+
+// wrapped is an occurrence of a value, or of its start, that line breaks may divide.
+type wrapped struct {
+	pieces []span // one for each line
+	state  matchState
+}
+
+type matchState int
+
+const (
+	mismatch  matchState = iota
+	inPiece              // the text ends in the last piece
+	inMargin             // the text ends after the last piece, in what may be a margin
+	completed            // the pieces hold the value
+)
+
+func isWrappable(value []byte) bool {
+	return len(value) >= minWrapped && !bytes.Contains(value, []byte("\n"))
+}
+
+// hideWrapped marks the bytes of the output that belong to a value that line breaks divide. If the output ends
+// with what may be the start of one, begun is its offset, and undecided is that of the first byte that may yet be
+// hidden. Otherwise both are the view's end.
+func (v view) hideWrapped(value []byte, hidden []bool) (begun, undecided int) {
+	first, firstToHide := len(v.text), len(v.text)
+	for start := 0; ; start++ {
+		skipped := bytes.IndexByte(v.text[start:], value[0])
+		if skipped < 0 {
+			return v.offset(first), v.offset(firstToHide)
+		}
+		start += skipped
+
+		w := v.follow(value, start)
+		switch {
+		case w.state == mismatch:
+		case w.state != completed && v.near(start, len(v.text)):
+			first = min(first, start)
+			if secret := w.secretPieces(); len(secret) > 0 {
+				firstToHide = min(firstToHide, secret[0].start)
+			}
+		case w.state == completed && len(w.pieces) > 1 && v.near(start, w.pieces[len(w.pieces)-1].end-1):
+			for _, piece := range w.secretPieces() {
+				for i := piece.start; i < piece.end; i++ {
+					hidden[v.offset(i)] = true
+				}
+			}
+		}
+	}
+}
+
+// secretPieces returns the pieces that must not be shown if the value is completed.
+func (w wrapped) secretPieces() []span {
+	first := w.pieces[0]
+	mayGrow := len(w.pieces) == 1 && w.state == inPiece
+	if first.end-first.start <= maxShownStart && !mayGrow {
+		return w.pieces[1:]
+	}
+	return w.pieces
+}
+
+// follow compares the text from start on with a value, and skips the line breaks in it.
+func (v view) follow(value []byte, start int) wrapped {
+	var pieces []span
+	for at, margins := start, 0; ; {
+		length := commonPrefix(v.text[at:], value)
+		if length == 0 {
+			return wrapped{}
+		}
+		piece := span{at, at + length}
+		value = value[length:]
+		if len(value) == 0 {
+			return wrapped{append(pieces, piece), completed}
+		}
+		if piece.end == len(v.text) {
+			return wrapped{append(pieces, piece), inPiece}
+		}
+
+		size, hasBreak := lineBreak(v.text[piece.end:], maxMarginBytes-margins)
+		at = piece.end + size
+		margins += size
+		isCutOff := isStartOfBorder(v.text[at:])
+		if margins > maxMarginBytes || !hasBreak && !isCutOff {
+			return wrapped{}
+		}
+		pieces = append(pieces, piece)
+		if isCutOff {
+			return wrapped{pieces, inMargin}
+		}
+
+		// The value's own spaces and bars cannot be told from a margin, and a program may drop a space.
+		value = value[marginSize(value, len(value)):]
+		if len(value) == 0 {
+			return wrapped{pieces, completed}
+		}
+	}
+}
+
+func commonPrefix(a, b []byte) (length int) {
+	for length < len(a) && length < len(b) && a[length] == b[length] {
+		length++
+	}
+	return length
+}
+
+// lineBreak measures the margin at the start of text, and the line break and the margin that may follow it. It
+// stops once the size exceeds limit.
+func lineBreak(text []byte, limit int) (size int, hasBreak bool) {
+	size = marginSize(text, limit)
+	if size == len(text) || text[size] != '\n' {
+		return size, false
+	}
+	size++
+	return size + marginSize(text[size:], limit-size), true
+}
+
+// marginSize measures the padding, borders and marks of continuation at the start of text. It stops once the size
+// exceeds limit.
+func marginSize(text []byte, limit int) (size int) {
+	for size <= limit {
+		r, length := utf8.DecodeRune(text[size:])
+		isBoxDrawing := r >= '\u2500' && r <= '\u257f'
+		if !isBoxDrawing && !strings.ContainsRune(" \t\r|>#\\", r) {
+			break
+		}
+		size += length
+	}
+	return size
+}
+
+// isStartOfBorder reports whether text is empty, or has only the first bytes of a box-drawing character.
+func isStartOfBorder(text []byte) bool {
+	if utf8.FullRune(text) {
+		return false
+	}
+	return bytes.HasPrefix([]byte("\u2500"), text) || bytes.HasPrefix([]byte("\u257f"), text)
+}
