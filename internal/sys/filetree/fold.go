@@ -34,14 +34,14 @@ type Names struct {
 	// Folds replaces that trial in tests.
 	Folds func(a, b string) bool
 
-	alike      map[string][]string // by foldKey
+	alike      map[string][]string // by FoldKey
 	foldsASCII map[string]bool     // by directory, once it is known
 }
 
 // Add adds a path, which need not exist. It fails like Check.
 func (n *Names) Add(path string) error {
 	path = filepath.Clean(path)
-	key := foldKey(path)
+	key := FoldKey(path)
 	if slices.Contains(n.alike[key], path) {
 		return nil
 	}
@@ -59,7 +59,7 @@ func (n *Names) Add(path string) error {
 // Remove removes a path, if the set has it.
 func (n *Names) Remove(path string) {
 	path = filepath.Clean(path)
-	if key := foldKey(path); n.alike[key] != nil {
+	if key := FoldKey(path); n.alike[key] != nil {
 		n.alike[key] = slices.DeleteFunc(n.alike[key], func(other string) bool { return other == path })
 	}
 }
@@ -68,11 +68,11 @@ func (n *Names) Remove(path string) {
 // cannot tell.
 func (n *Names) Check(path string) error {
 	path = filepath.Clean(path)
-	for _, other := range n.alike[foldKey(path)] {
+	for _, other := range n.alike[FoldKey(path)] {
 		if other == path {
 			continue
 		}
-		folded, err := n.folds(path, other)
+		folded, err := n.AreOne(path, other)
 		if err != nil {
 			return fmt.Errorf("checking whether the disk tells %q from %q: %w", path, other, err)
 		}
@@ -83,8 +83,8 @@ func (n *Names) Check(path string) error {
 	return nil
 }
 
-// folds reports whether two different clean paths lead to one entry.
-func (n *Names) folds(a, b string) (bool, error) {
+// AreOne reports whether two different clean paths lead to one entry.
+func (n *Names) AreOne(a, b string) (bool, error) {
 	if n.Folds != nil {
 		return n.Folds(a, b), nil
 	}
@@ -139,8 +139,8 @@ func isASCII(text string) bool {
 	return !strings.ContainsFunc(text, func(r rune) bool { return r >= utf8.RuneSelf })
 }
 
-// foldKey is equal for paths that some disk folds, and for a few others.
-func foldKey(path string) string {
+// FoldKey is equal for paths that some disk folds, and for a few others.
+func FoldKey(path string) string {
 	if isASCII(path) {
 		return strings.ToLower(path)
 	}

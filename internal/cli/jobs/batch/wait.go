@@ -66,6 +66,7 @@ func wait(ctx context.Context, c *localapi.Client, s submitted, stdout, stderr i
 		stdout: stdout, stderr: &importWatcher{Writer: scripts}, live: map[int]*console{}, finished: map[int]bool{},
 		returned: map[string]bool{},
 	}
+	w.files.Own = true
 	w.files.Project = s.description.Job.Project
 	w.inputs = result.Inputs(c, id)
 	w.preparations = progress.Preparations{Names: w.names, Stderr: stderr}

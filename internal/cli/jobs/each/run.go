@@ -99,6 +99,7 @@ func Run(ctx context.Context, home config.Home, p *plan.Plan, stdout, stderr io.
 		return err
 	}
 	defer r.close()
+	r.files.Own = true
 	r.files.Project = o.Project
 	defer r.files.Report(r.errout)
 	r.todo = p.Pending(ready.Jobs, r.log)

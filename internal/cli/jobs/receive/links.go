@@ -13,6 +13,7 @@ import (
 
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 	"github.com/meshnode/meshnode/internal/frontend/parallel/bundle"
+	"github.com/meshnode/meshnode/internal/sys/filetree"
 )
 
 // A worker chooses names and the targets of links, so nothing is written through a link that it has returned.
@@ -29,7 +30,7 @@ const maxHops = 40
 func isLink(info fs.FileInfo) bool { return info.Mode()&fs.ModeSymlink != 0 }
 
 func isInBackups(name string) bool {
-	return slices.Contains(strings.Split(name, "/"), bundle.BackupDir)
+	return slices.Contains(strings.Split(filetree.FoldKey(name), "/"), bundle.BackupDir)
 }
 
 // checkPath keeps a worker from writing through its own links. Their targets are checked for the place where

@@ -51,6 +51,7 @@ func TestDecide(t *testing.T) {
 type expiredInputs struct{}
 
 func (expiredInputs) Find(string) (*Original, error)     { return nil, fs.ErrNotExist }
+func (expiredInputs) Returns(string) bool                { return false }
 func (expiredInputs) IsProject() (bool, error)           { return false, fs.ErrNotExist }
 func (expiredInputs) Earlier(string) iter.Seq[*Original] { return slices.Values([]*Original{}) }
 func (expiredInputs) RetriedCheckpoint() string          { return "" }

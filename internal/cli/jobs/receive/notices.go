@@ -13,8 +13,10 @@ import (
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
 )
 
-// maxNamed bounds the private entries and the failures that a report names.
+// maxNamed bounds the protected entries and the failures that a report names.
 const maxNamed = 5
+
+const protectionRule = "your repositories, .env files and environments are protected"
 
 // notices collects what the user must learn.
 type notices struct {
@@ -31,14 +33,16 @@ type notices struct {
 	edited  tally // inputs that came back as they were sent, and have changed here
 	kept    tally // removals of a version that the task had not seen
 	linked  tally // removals behind a link that leaves the directory
+	spared  tally // removals in a protected entry
 	absent  tally // removals of a file that is not here
 	mixed   tally // files in a checkpoint directory that the retry did not have
 	refused tally // see Refuse
 	failed  tally
 
-	reasons  []string // of the first failures
-	withheld []string // the private entries that tasks would have changed
-	aside    string   // the directory with their versions
+	reasons       []string // of the first failures
+	withheld      []string // the protected entries that tasks would have changed
+	withheldShown int      // how many of them lines has described
+	aside         string   // the directory with their versions
 }
 
 // tally counts the cases of one kind, and describes the first.
@@ -91,10 +95,18 @@ func (n *notices) lines(noun string, onlyFirst bool) (lines []string) {
 	add(&n.absent, "note: a %s removed or moved %s, but there is nothing to remove here, and any other copy remains", noun, n.absent.names())
 	add(&n.kept, "warning: a %s removed or moved %s, but what is here stays, because that may not be the version that it had", noun, n.kept.names())
 	add(&n.linked, "warning: a %s removed or moved %s, but what is here stays, because a symbolic link leads to it", noun, n.linked.names())
+	add(&n.spared, "warning: a %s removed or moved %s, but what is here stays, because %s", noun, n.spared.names(), protectionRule)
 	add(&n.mixed, "warning: kept %s, which the job's checkpoint does not have; check that before you resume from here", n.mixed.names())
 	add(&n.older, "warning: %s is newer than the version that a %s wrote, which is now %s", n.older.name, noun, n.older.where())
 	add(&n.repeated, "warning: several %ss returned %s; it now has the last one's version, and an earlier one is %s",
 		noun, n.repeated.name, n.repeated.where())
+
+	if len(n.withheld) > n.withheldShown {
+		names := quantity.JoinUpTo(n.withheld[n.withheldShown:], ", ", maxNamed)
+		lines = append(lines, fmt.Sprintf("warning: left %s unchanged, because %s; check what the job wrote there, which is below %s, "+
+			"and copy what you need", render.Printable(names), protectionRule, render.Printable(n.aside)))
+		n.withheldShown = len(n.withheld)
+	}
 	return lines
 }
 
@@ -103,11 +115,6 @@ func (r *Receiver) Report(w io.Writer) {
 	r.countStrays()
 	for _, line := range r.lines("command", false) {
 		fmt.Fprintln(w, "meshnode: "+line)
-	}
-	if len(r.withheld) > 0 {
-		fmt.Fprintf(w, "meshnode: warning: left %s unchanged, because a job never changes a project's .git, "+
-			"or a .env or an environment that it did not get; what the job wrote there is below %s\n",
-			render.Printable(quantity.JoinUpTo(r.withheld, ", ", maxNamed)), render.Printable(r.aside))
 	}
 	for _, reason := range r.reasons {
 		fmt.Fprintln(w, "meshnode: "+render.Printable(reason))

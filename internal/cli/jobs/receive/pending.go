@@ -24,6 +24,8 @@ type pendingFile struct {
 	throughLink bool
 	// lastBackup, if set, names a backup that the next one makes needless, or gets the name of the next one.
 	lastBackup *string
+	// redirect, if set, chooses the path once the content is complete. It returns "" if the file is not needed.
+	redirect func() (string, error)
 }
 
 func (p *pendingFile) Write(b []byte) (int, error) { return p.file.Write(b) }
@@ -53,6 +55,13 @@ func (p *pendingFile) seal() error {
 // commit moves the temporary file into place, unless the existing version must stay.
 func (p *pendingFile) commit() error {
 	defer os.Remove(p.temp) // the mesh still has the data
+	if p.redirect != nil {
+		to, err := p.redirect()
+		if err != nil || to == "" {
+			return err
+		}
+		p.to = to
+	}
 	if old, err := os.Lstat(p.to); err == nil {
 		if replace, err := p.makeWay(old); err != nil || !replace {
 			return err

@@ -6,6 +6,8 @@
 // that. Any other stays or is moved to a backup directory, and is reported. A removal is applied only to the
 // version that the task has seen, with a backup unless the task wrote it, and is otherwise reported.
 //
+// Before that, a guard keeps every change out of the user's repositories, .env files and environments.
+//
 // A Receiver writes with the rights of its own process. It is not safe for concurrent use.
 package receive
 
@@ -19,6 +21,9 @@ import (
 	"path/filepath"
 	"syscall"
 
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 	"github.com/meshnode/meshnode/internal/sys/filetree"
@@ -40,11 +45,13 @@ type Receiver struct {
 	Existing Existing
 	// Project means that the tasks ran in a project. Workers say so too, unless they run an earlier release.
 	Project bool
+	// Own means that the user has chosen the job's inputs and what it returns, so those may lift a protection.
+	Own bool
 
 	written map[string]fs.FileInfo // the latest version that it has written of each path; nil for a removal
 	links   map[string]bool        // those of written that are links
 	backups string                 // their directory below Dir, once it has a name
-	private map[string]bool        // whether a path that a task did not get was private before anything was written
+	guard   *guard                 // nil before the first change
 	pruned  map[string]bool        // the directories for which it has called pruneBefore
 	notices
 
@@ -55,6 +62,12 @@ type Receiver struct {
 	names    filetree.Names      // the paths that were returned, and their parents
 	folded   []string            // those that names has refused
 	listings map[string][]string // the sorted names in the directories that hasOtherSpelling has read
+}
+
+// IsOwn returns Receiver.Own for a job whose files the node self fetches. A retry keeps the choices of the job that
+// it retries, which may be another member's.
+func IsOwn(job api.JobStatus, self peer.ID) bool {
+	return job.Submitter == self && !job.RetryOf.Defined()
 }
 
 // knowledge says how well a task knows a version of a local file.
@@ -76,12 +89,13 @@ func (r *Receiver) Merge(f shellcmd.File, to string, sent Sent) (io.WriteCloser,
 
 	var p *pendingFile
 	var err error
-	if git := r.sentRepository(f, to, sent.Inputs); git != "" {
-		p, err = r.createInRepository(f, to, git)
+	task := &byContent{Sent: sent, file: f, to: to}
+	if entry := r.protectedPart(task); entry.kind != unprotected {
+		p, err = r.createProtected(f, to, "", entry)
 	} else if sent.WasHere && r.isDeleted(f, to) {
 		p, err = r.createDeleted(f, to)
 	} else {
-		p, err = r.create(f, to, &byContent{Sent: sent, file: f, to: to})
+		p, err = r.create(f, to, task)
 	}
 	if p == nil || err != nil {
 		return nil, r.postpone(to, err)
@@ -128,9 +142,6 @@ func (r *Receiver) create(f shellcmd.File, to string, task *byContent) (*pending
 		return r.createFolded(f, to, fold)
 	} else if err != nil {
 		return nil, err
-	}
-	if private := r.privatePart(f, to, task); private != "" {
-		return r.createAside(f, to, private)
 	}
 	if edited := r.editInTheWay(f, to, task); edited != "" {
 		r.keepUnswapped(edited)

@@ -31,7 +31,10 @@ func (r *Receiver) FinishRetry(inputs Inputs) error {
 		switch {
 		case r.reported[e.to], e.isAsSent():
 		case e.find() == nil && !e.isUnreachable && e.isFromEarlierJob(e.info):
-			if err := r.postpone(e.to, r.remove(e.to, isSuperseded)); err != nil {
+			e.file.Removed = true
+			if r.protectedPart(e.byContent).kind != unprotected {
+				r.spared.add(e.to, "")
+			} else if err := r.postpone(e.to, r.remove(e.to, isSuperseded)); err != nil {
 				return err
 			}
 		case !e.info.IsDir():

@@ -114,6 +114,7 @@ func (s *session) apply(w *writer, q *request, data []byte) error {
 	}
 	w.discard()
 	f := shellcmd.File{Name: string(q.Path), Removed: q.Action == actionRemove || q.Action == actionRmdir}
+	f.Folder = q.Action == actionMkdir
 	if q.Action == actionLink {
 		f.Link = string(data)
 	}
@@ -123,6 +124,9 @@ func (s *session) apply(w *writer, q *request, data []byte) error {
 	}
 	if err := s.checkPath(f, to); err != nil {
 		return err
+	}
+	if entry := s.check(change{f, to, w.gotDotenv(q, to)}); entry.kind != unprotected {
+		return s.applyProtected(w, q, data, f, entry)
 	}
 	switch q.Action {
 	case actionMkdir:
@@ -153,6 +157,25 @@ func (s *session) apply(w *writer, q *request, data []byte) error {
 		return s.replace(w, f.Name, p)
 	}
 	w.pending = p
+	return s.continueFile(w, q, data)
+}
+
+// gotDotenv returns change.isHandedOver for a request. A Python program tells only which single files it has sent.
+func (w *writer) gotDotenv(q *request, to string) func(string, protection) bool {
+	return func(_ string, kind protection) bool {
+		info, err := os.Stat(to)
+		return kind == dotenv && err == nil && w.knows(q)(info) != unknown
+	}
+}
+
+// applyProtected is like apply for the first piece of a change that would touch a protected entry.
+func (s *session) applyProtected(w *writer, q *request, data []byte, f shellcmd.File, entry protectedEntry) (err error) {
+	f.Attrs = &shellcmd.Attrs{Perm: q.Mode | 0o600}
+	f.New = 1 // no file may be skipped, because more pieces can follow
+	w.pending, err = s.createProtected(f, filepath.Join(s.Dir, f.Name), rand.Text(), entry)
+	if err != nil || w.pending == nil {
+		return err
+	}
 	return s.continueFile(w, q, data)
 }
 

@@ -35,15 +35,13 @@ func listing(t *testing.T, r *Receiver) string {
 	return strings.Join(all, " ")
 }
 
-func TestSwapsAndPrivateEntries(t *testing.T) {
+func TestSwaps(t *testing.T) {
 	type files = []shellcmd.File
 	const linked = "mkdir real; echo r >real/r; ln -s real dl"
-	const private = "mkdir .git venv; echo mine | tee .env .git/HEAD >venv/pyvenv.cfg"
 	link, dir := &shellcmd.Version{Link: []byte("real")}, &shellcmd.Version{Folder: true}
 	for name, c := range map[string]struct {
 		setup    string
 		existing Existing
-		project  bool
 		returned files // each regular one has the content "new"
 		want     string
 		says     string
@@ -82,39 +80,8 @@ func TestSwapsAndPrivateEntries(t *testing.T) {
 			setup: "mkdir d; echo x >d/x", returned: files{{Name: "d", New: 1}, {Name: "result", New: 1}},
 			want: "d/x=x result=new", says: "it is a directory here", fails: true,
 		},
-		"private entries": {
-			setup: private, existing: Replace,
-			returned: files{{Name: ".env", New: 1, Placed: true}, {Name: ".git/a/b", New: 3, Placed: true}, {Name: "venv/x", New: 2, Placed: true}},
-			want: ".env=mine .git/HEAD=mine backup/returned/.env=new backup/returned/.git/a/b=new backup/returned/venv/x=new " +
-				"venv/pyvenv.cfg=mine",
-			says: "/venv unchanged",
-		},
-		"from an earlier release": {
-			setup: "mkdir .git; echo mine >.git/HEAD", project: true, returned: files{{Name: ".git", Folder: true}, {Name: ".git/HEAD"}},
-			want: ".git/HEAD=mine backup/returned/.git/HEAD=new",
-		},
-		"inherited from an earlier job": {
-			setup: "mkdir .git; echo mine >.git/HEAD", project: true, returned: files{{Name: ".git/HEAD", Was: &shellcmd.Version{Size: 1}}},
-			want: ".git/HEAD=mine backup/returned/.git/HEAD=new",
-		},
-		"a directory with one": {
-			setup: "mkdir d; echo mine >d/.env", project: true, returned: files{{Name: "d", Was: dir}}, want: "backup/returned/d=new d/.env=mine",
-		},
-		"a repository that was sent": {
-			setup: "mkdir .git", project: true, returned: files{{Name: ".git/x", New: 1}}, want: "backup/returned/.git/x=new",
-		},
-		"its index and its removals": {
-			setup: "mkdir -p .git; ln -s real .git/l", want: ".git/l->real",
-			returned: files{{Name: ".git/index", Placed: true}, {Name: ".git/l", Removed: true, Was: link}},
-		},
-		"a new repository": {
-			project: true, returned: files{{Name: "clone/.git", Folder: true, New: 2}, {Name: "clone/.git/index", New: 3}}, want: "clone/.git/index=new",
-		},
-		"a new environment": {
-			project: true, returned: files{{Name: "v/pyvenv.cfg", New: 2}, {Name: "v/x", New: 2}}, want: "v/pyvenv.cfg=new v/x=new",
-		},
 	} {
-		r := &Receiver{Dir: t.TempDir(), Existing: c.existing, Project: c.project}
+		r := &Receiver{Dir: t.TempDir(), Existing: c.existing}
 		setup := exec.Command("sh", "-c", c.setup)
 		setup.Dir = r.Dir
 		if err := setup.Run(); err != nil {

@@ -28,7 +28,7 @@ func (o Output) fetchCheckpoint(ctx context.Context, c *localapi.Client, st api.
 			"name a new or empty directory with --files, and omit --force")
 	}
 	task := route.Task{Job: st.Job, Name: cmp.Or(o.Run, "0/0")}
-	return o.withReceiver(ctx, c, stderr, func(files *receive.Receiver) error {
+	return o.withReceiver(ctx, c, st, stderr, func(files *receive.Receiver) error {
 		report, stop := Pipe(func(w io.Writer) error { return route.Checkpoint.Call(ctx, c, task, w) })
 		defer stop()
 		create := func(f shellcmd.File) (io.WriteCloser, error) { return createIn(files, f, nil) }

@@ -42,7 +42,7 @@ func (o Output) collectCommands(ctx context.Context, c *localapi.Client, st api.
 	r := &reportReader{commands: st.Parts, isRetry: st.RetryOf.Defined()}
 	job := Inputs(c, st.Job)
 	r.inputsOf = func(index int) receive.Inputs { return job.Command(ctx, index) }
-	err := o.withReceiver(ctx, c, stderr, func(files *receive.Receiver) error {
+	err := o.withReceiver(ctx, c, st, stderr, func(files *receive.Receiver) error {
 		return o.writePieces(ctx, stdout, func(open openFunc) error {
 			r.open, r.files = open, files
 			if err := r.all(ctx, c, st, stderr); err != nil || files == nil || r.total == r.commands {

@@ -27,11 +27,17 @@ import (
 
 // withReceiver calls fetch with the receiver for o.Files, or with nil if that is empty. The workers chose
 // the names of the files, so without o.Force they replace only the inputs that the commands had, with a backup.
-func (o Output) withReceiver(ctx context.Context, c *localapi.Client, stderr io.Writer, fetch func(*receive.Receiver) error) (err error) {
+func (o Output) withReceiver(
+	ctx context.Context, c *localapi.Client, st api.JobStatus, stderr io.Writer, fetch func(*receive.Receiver) error,
+) error {
 	if o.Files == "" {
 		return fetch(nil)
 	}
-	files := &receive.Receiver{Dir: o.Files, Existing: receive.Refuse}
+	self, err := c.Status(ctx)
+	if err != nil {
+		return err
+	}
+	files := &receive.Receiver{Dir: o.Files, Existing: receive.Refuse, Own: receive.IsOwn(st, self.ID)}
 	if o.Force {
 		files.Existing = receive.Replace
 	}

@@ -106,7 +106,7 @@ func (o Output) collectReport(
 ) (failure *shellcmd.Outcome, err error) {
 	r := &reportReader{commands: 1, isRetry: st.RetryOf.Defined()}
 	r.inputsOf = func(int) receive.Inputs { return Inputs(c, st.Job).Task(ctx, task) }
-	err = o.withReceiver(ctx, c, stderr, func(files *receive.Receiver) error {
+	err = o.withReceiver(ctx, c, st, stderr, func(files *receive.Receiver) error {
 		return o.writePieces(ctx, stdout, func(open openFunc) error {
 			r.open, r.files = open, files
 			return r.stream(func(w io.Writer) error { return c.Cat(ctx, report, w) }, 0)

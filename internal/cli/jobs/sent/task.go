@@ -55,6 +55,19 @@ func (t *Task) IsProject() (bool, error) {
 	return len(places) > 0 && !isSlurmOnly, nil
 }
 
+// Returns implements receive.Inputs.
+func (t *Task) Returns(reported string) bool {
+	if _, err := t.open(); err != nil {
+		return false
+	}
+	for i := range t.command.Returns {
+		if _, isNamed := shellcmd.Below(t.command.ReportedAs(i).Base, reported); isNamed {
+			return true
+		}
+	}
+	return false
+}
+
 // Find implements receive.Inputs.
 func (t *Task) Find(reported string) (*receive.Original, error) {
 	from, err := t.open()

@@ -26,7 +26,7 @@ var (
 	copyMark = regexp.MustCompile(`^#|(?:[#~]|\.~\d+~| \((?:\d+|copy)\)|` +
 		`[ ._-]+(?:copy|bak|backup|old|orig|save|sw[op]|local)[ ._\d-]*)+(\.[a-z]\w*)?$`)
 	templateName = regexp.MustCompile(`[._-](example|sample|template|dist)(\.|$)`)
-	// dotenvName matches variants of .env beyond those of isSecretsFile. Plain --project sends them, with a warning.
+	// dotenvName matches variants of .env beyond those of IsSecretsFile. Plain --project sends them, with a warning.
 	dotenvName = regexp.MustCompile(`^\.env([ _-][^.]*|\d*)$`)
 	// credentialName matches the files whose names suffice.
 	credentialName = regexp.MustCompile(`^([._]netrc|\.(pgpass|pypirc|htpasswd|s3cfg)|kaggle\.json|stored_tokens|` +
@@ -69,7 +69,7 @@ func isCredentialAs(name, local string, info fs.FileInfo) bool {
 	switch {
 	case info.IsDir():
 		return slices.Contains(credentialDirs, name)
-	case isSecretsFile(name):
+	case IsSecretsFile(name):
 		return true
 	case !isSmallFile(info):
 		return false

@@ -119,7 +119,7 @@ func (l *listing) followLink(name string, e *entry, below string) bool {
 // checkLinked warns if an entry is a copy of a file of secrets that has another name.
 func (l *listing) checkLinked(e entry) {
 	isCopy := e.link == "" && e.info.Mode().IsRegular()
-	if isCopy && !isSecretsFile(filepath.Base(e.local)) && isSecretsFile(filepath.Base(physicalPath(e.local))) {
+	if isCopy && !IsSecretsFile(filepath.Base(e.local)) && IsSecretsFile(filepath.Base(physicalPath(e.local))) {
 		l.private(e.local, linkedSecrets)
 	}
 }

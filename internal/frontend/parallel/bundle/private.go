@@ -34,20 +34,14 @@ func privateKindOf(local string, info fs.FileInfo) privateKind {
 		return gitHistory
 	case info.IsDir() && IsEnvironment(local):
 		return environment
-	case !info.IsDir() && isSecretsFile(name):
+	case !info.IsDir() && IsSecretsFile(name):
 		return secretsFile
 	}
 	return ""
 }
 
-// IsPrivate reports whether a local entry exists and is of a kind that --project never sends by itself.
-func IsPrivate(local string) bool {
-	info, err := os.Stat(local)
-	return err == nil && privateKindOf(local, info) != ""
-}
-
-// isSecretsFile reports whether a name is .env, or a variant such as .env.local that is not a template.
-func isSecretsFile(name string) bool {
+// IsSecretsFile reports whether a name is .env, or a variant such as .env.local that is not a template.
+func IsSecretsFile(name string) bool {
 	isTemplate := slices.Contains([]string{".example", ".sample", ".template", ".dist"}, path.Ext(name))
 	return name == ".env" || strings.HasPrefix(name, ".env.") && !isTemplate
 }

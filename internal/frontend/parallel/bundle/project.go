@@ -202,7 +202,7 @@ func (p *projectFiles) reasonToOmit(name string, d fs.DirEntry, info fs.FileInfo
 	case info == nil, d.Name() == gitDir:
 	case privateKindOf(local, info) == environment:
 		return protocol.OmitEnvironment
-	case !info.IsDir() && isSecretsFile(d.Name()):
+	case !info.IsDir() && IsSecretsFile(d.Name()):
 		return protocol.OmitCredentials
 	case !isIgnored && !p.all:
 	case info.IsDir() && isNodeDir(local):
