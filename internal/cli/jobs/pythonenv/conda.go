@@ -13,7 +13,9 @@ import (
 	"github.com/meshnode/meshnode/internal/cli/jobs/launcher"
 	"github.com/meshnode/meshnode/internal/cli/jobs/pyrun"
 	"github.com/meshnode/meshnode/internal/cli/node/envtree"
+	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/internal/exec/envspec"
+	"github.com/meshnode/meshnode/internal/exec/secret"
 	"github.com/meshnode/meshnode/internal/frontend/envplan"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -68,6 +70,12 @@ func (s *sender) addConda(prefix string, conda envspec.Conda) (err error) {
 	e := launcher.Environment{Variable: conda.Variable, Path: prefix}
 	e.IsBase = envplan.IsBase(e.Path)
 	e.Exports, err = condaVariables(e.Path)
+	for _, name := range slices.Sorted(maps.Keys(e.Exports)) {
+		if secret.IsCredential(name + "=" + e.Exports[name]) {
+			s.warnf("every member of the mesh can read the variable %s of the environment %s, which looks like a credential; "+
+				"remove it with conda env config vars unset, and pass it with --secret", render.Printable(name), prefix)
+		}
+	}
 	s.launcher.Environments = append(s.launcher.Environments, e)
 	return err
 }

@@ -38,6 +38,10 @@ func (s *sender) storeTree(ctx context.Context, selection envtree.Selection) ([]
 		}
 		s.warnf("these parts of the environment %s are not sent: %s", selection.Root, render.Printable(strings.Join(omitted, ", ")))
 	}
+	if len(listing.Cleaned) > 0 {
+		s.warnf("these parts of the environment %s are sent without the credentials in their URLs: %s",
+			selection.Root, render.Printable(quantity.JoinUpTo(listing.Cleaned, ", ", maxNamed)))
+	}
 	return s.store(ctx, listing, selection.Root, selection.Temporary)
 }
 

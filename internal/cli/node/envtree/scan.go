@@ -39,6 +39,8 @@ type Listing struct {
 	Parts []Part
 	// Omitted names each file that cannot travel, with the reason.
 	Omitted []string
+	// Cleaned names the files that travel without the credentials in their URLs.
+	Cleaned []string
 }
 
 // Part is the content of one file set.
@@ -58,6 +60,7 @@ type scanner struct {
 	entries []entry
 	links   strings.Builder
 	omitted []string
+	cleaned []string
 }
 
 // Scan lists the directory of an environment.
@@ -73,6 +76,7 @@ func Scan(selection Selection) (*Listing, error) {
 	s.entries = append(s.entries, entry{name: relocate.ManifestName, text: s.installedAt() + "\n" + s.links.String()})
 	listing := newListing(s.entries)
 	listing.Omitted = s.omitted
+	listing.Cleaned = s.cleaned
 	return listing, nil
 }
 
@@ -101,6 +105,8 @@ func (s *scanner) add(name string, kind fs.FileMode) error {
 	switch {
 	case strings.Contains(name, "\n"):
 		return errors.New("its name has a line break")
+	case s.isCredential(name):
+		return errors.New("may hold credentials")
 	case kind.IsDir():
 		return s.addDirectory(name)
 	case kind&fs.ModeSymlink != 0:
@@ -143,6 +149,11 @@ func (s *scanner) addFile(name string) error {
 	}
 	if err := unix.Access(path, unix.R_OK); err != nil {
 		return err
+	}
+	if isRecord(name) && !info.IsDir() {
+		if isAdded, err := s.addCleaned(name); isAdded || err != nil {
+			return err
+		}
 	}
 	s.entries = append(s.entries, entry{name: name, path: path, info: info})
 	return nil

@@ -35,7 +35,14 @@ var (
 	// suspectName matches those whose content decides.
 	suspectName = regexp.MustCompile(`key|token|secret|credential|account|^id_|^(config|auth)\.json$|\.(pem|asc)$`)
 	// settingsName matches files with lines of the form NAME=VALUE, any of which may be a credential.
-	settingsName = regexp.MustCompile(`^(\.(npmrc|envrc|gitconfig|lfsconfig)|config|(pip|rclone)\.conf|.*\.env)$`)
+	settingsName = regexp.MustCompile(`^(\.(envrc|gitconfig|lfsconfig)|\.?(npm|conda|mamba)rc|config|(pip|rclone)\.conf|` +
+		`pip\.ini|\.?uv\.toml|.*\.env)$`)
+	// channelToken matches the token in the URL of a conda channel. Its group is what precedes the token.
+	channelToken = regexp.MustCompile(`(://[^/\s]+(?:/conda)?)/t/[\w-]{16,}`)
+	// urlRest matches a URL without its scheme, also in JSON. It starts with a literal, which is fast to find.
+	urlRest = regexp.MustCompile(`://[^\s"'\\]+`)
+	// userInfo matches the login in such a match.
+	userInfo = regexp.MustCompile(`^://[^/]*@`)
 	// privateKey matches a PEM file, or a service account's JSON, but not source code that quotes a key.
 	privateKey = regexp.MustCompile(`(?s)^(-----BEGIN |Bag Attributes|\{.*"private_key").*PRIVATE KEY( BLOCK)?-----`)
 	// jsonLogin matches the files in which OAuth clients and container tools keep their logins.
@@ -75,7 +82,7 @@ func isCredentialAs(name, local string, info fs.FileInfo) bool {
 		return false
 	case credentialName.MatchString(name), dotenvName.MatchString(name) && !templateName.MatchString(name):
 		return true
-	case settingsName.MatchString(name):
+	case settingsName.MatchString(name), filepath.Base(filepath.Dir(local)) == "condarc.d":
 		return slices.ContainsFunc(strings.Split(smallText(local), "\n"), setsCredential)
 	case !suspectName.MatchString(name):
 		return false
@@ -104,13 +111,28 @@ func isKeyOrToken(text string) bool {
 }
 
 func setsCredential(line string) bool {
-	if secret.MayHoldLogin(line) && !strings.Contains(line, "$") {
+	hasLogin := secret.MayHoldLogin(line) || channelToken.MatchString(line)
+	if hasLogin && !strings.Contains(line, "$") {
 		return true
 	}
 	name, value, _ := strings.Cut(line, "=")
 	value = strings.Trim(value, " \t\"'")
 	isLiteral := value != "" && value[0] != '$'
 	return isLiteral && secret.IsCredential(strings.TrimSpace(name)+"="+value)
+}
+
+// WithoutURLCredentials removes the logins and tokens from the URLs in an installer's record, and nothing else.
+func WithoutURLCredentials(text string) string {
+	return urlRest.ReplaceAllStringFunc(text, func(url string) string {
+		if login := userInfo.FindString(url); login != "://git@" { // that is the user of every Git host
+			url = userInfo.ReplaceAllString(url, "://")
+		}
+		url = channelToken.ReplaceAllString(url, "$1")
+		if secret.IsCredential("=" + url) {
+			url, _, _ = strings.Cut(url, "?")
+		}
+		return url
+	})
 }
 
 func isOwnerOnly(info fs.FileInfo) bool { return info.Mode().Perm()&0o044 == 0 }
