@@ -100,7 +100,8 @@ func (r *Receiver) isOfProject(f shellcmd.File, inputs Inputs) bool {
 func (r *Receiver) createProtected(f shellcmd.File, to, tag string, entry protectedEntry) (*pendingFile, error) {
 	// Even git status rewrites the index, and creates empty directories.
 	isIndex := filepath.Base(to) == "index" && f.New == 0
-	if entry.kind == repository && (isIndex || f.Folder) || isAlreadySo(f, to) {
+	isIncidental := entry.kind == repository && (isIndex || f.Folder)
+	if isIncidental || isAlreadySo(f, to) {
 		return nil, nil
 	}
 	if f.Removed {

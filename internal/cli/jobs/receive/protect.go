@@ -32,7 +32,7 @@ const (
 	environment
 )
 
-// protectedEntry is an entry that a change would touch. The zero value means that there is none.
+// protectedEntry is an entry that a change would touch. The zero value lets the change pass.
 type protectedEntry struct {
 	path string
 	kind protection
@@ -77,8 +77,8 @@ func (g *guard) check(c change) protectedEntry {
 	}
 
 	info, err := os.Lstat(c.to)
-	replacesDir := err == nil && info.IsDir() && !c.file.Folder && !c.file.Removed
-	if !replacesDir {
+	isDir := err == nil && info.IsDir()
+	if !isDir || c.file.Folder || c.file.Removed {
 		return protectedEntry{}
 	}
 	var found protectedEntry
@@ -211,7 +211,10 @@ func lineage(name string) []string {
 // isGitDir reports whether Git takes a directory for a repository, such as a bare one or the target of a .git file.
 func isGitDir(dir string) bool {
 	has := func(name string) bool { return exists(filepath.Join(dir, name)) }
-	return has("HEAD") && (has("commondir") || has("objects") && has("refs"))
+	if !has("HEAD") {
+		return false
+	}
+	return has("commondir") || has("objects") && has("refs")
 }
 
 func exists(name string) bool {

@@ -14,8 +14,8 @@ import (
 // isCredential reports whether an entry belongs to the environment's settings, and looks like a credential.
 func (s *scanner) isCredential(name string) bool {
 	top, _, isNested := strings.Cut(name, "/")
-	isSetting := !isNested || top == "etc" || top == "condarc.d" || strings.HasPrefix(top, ".")
-	if !isSetting {
+	holdsSettings := top == "etc" || top == "condarc.d" || strings.HasPrefix(top, ".")
+	if isNested && !holdsSettings {
 		return false
 	}
 	path := filepath.Join(s.real, name)
