@@ -43,7 +43,9 @@ func (p *Steps) applySlurm(ctx context.Context, d *Description) ([]sbatch.Depend
 		if _, err := listNodes(); err != nil {
 			return nil, err
 		}
-		d.variables = passVariables(&d.Job, t, peers)
+		if d.variables, err = passVariables(&d.Job, t, peers); err != nil {
+			return nil, err
+		}
 	}
 	d.Begin = d.options.chooseBegin(t)
 	if t.TestOnly {

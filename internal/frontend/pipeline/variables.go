@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/frontend/jobenv"
 	"github.com/meshnode/meshnode/internal/frontend/sbatch"
 	"github.com/meshnode/meshnode/internal/frontend/script"
@@ -18,7 +19,7 @@ import (
 //
 // Slurm's default is to pass all of them. Here, the default is those that the script names, because the
 // others may hold credentials under any name.
-func passVariables(job *script.Options, t *sbatch.Translation, peers []api.Peer) jobenv.Report {
+func passVariables(job *script.Options, t *sbatch.Translation, peers []api.Peer) (jobenv.Report, error) {
 	t.Export.ProjectAll = job.ProjectAll
 	t.Export.InImage = job.InImage
 	report := jobenv.Inherit(&job.Spec, t.Script, t.Export, os.Environ())
@@ -27,12 +28,16 @@ func passVariables(job *script.Options, t *sbatch.Translation, peers []api.Peer)
 			"if the script's programs read them, add %s", jobenv.ListNames(report.Withheld), exportAll))
 	}
 	if len(job.Spec.SealedEnv) > 0 && !canSeal(peers, &job.Spec) {
+		dropped, err := dropSealed(&job.Spec, t)
+		if err != nil {
+			return jobenv.Report{}, err
+		}
 		report.Sealed = nil
-		report.LeftOut = report.LeftOut.With(protocol.OmitUnsealed, unseal(&job.Spec, t))
+		report.LeftOut = report.LeftOut.With(protocol.OmitUnsealed, dropped)
 	}
 	t.Notes = slices.Concat(t.Notes, report.Sealed, report.Notes)
 	t.Problems = append(t.Problems, report.Problems...)
-	return report
+	return report, nil
 }
 
 const exportAll = "--export=ALL"
@@ -42,31 +47,28 @@ func advisesExport(job *script.Options, report jobenv.Report) bool {
 	return len(report.Withheld) > 0 && !job.Project
 }
 
-// unseal empties a job's sealed variables. Those that an #SBATCH --export line names become public, as they
-// were in earlier releases, and the others stay behind. It returns the names of those.
-func unseal(spec *api.JobSpec, t *sbatch.Translation) (dropped []string) {
-	var public []string
+// dropSealed removes a job's sealed variables, which no worker could open, and returns their names. They never
+// become public instead. It fails if --export names one of them, which is then a credential that the script needs.
+func dropSealed(spec *api.JobSpec, t *sbatch.Translation) (dropped []string, err error) {
+	var exported []string
 	for _, pair := range spec.SealedEnv {
 		name, _, _ := strings.Cut(pair, "=")
-		isExported := slices.Contains(t.Export.Items, name) || slices.Contains(t.Export.Items, pair)
-		if isExported && t.ExportIsDirective {
-			spec.Env = append(slices.Clip(spec.Env), pair)
-			public = append(public, name)
-		} else {
-			dropped = append(dropped, name)
+		dropped = append(dropped, name)
+		if slices.Contains(t.Export.Items, name) || slices.Contains(t.Export.Items, pair) {
+			exported = append(exported, name)
 		}
 	}
+
+	const why = "no online worker that suits the job can open sealed variables"
+	const remedy = "start such a worker, or update it and this node"
+	if len(exported) > 0 {
+		return nil, cause.WithHint(fmt.Errorf("cannot send the credentials that --export names (%s), because %s", strings.Join(exported, ", "), why),
+			remedy+", and submit again; or use --secret NAME, or --env NAME if every member may read the value")
+	}
 	spec.SealedEnv = nil
-	const why = "sealing needs this release on this node and on a worker that suits the job"
-	if len(public) > 0 { // the script runs as under Slurm, so --strict accepts it
-		t.Notes = append(t.Notes, fmt.Sprintf("warning: every member can read %s, which #SBATCH --export names, because %s; "+
-			"update them, or use --secret NAME", strings.Join(public, ", "), why))
-	}
-	if len(dropped) > 0 {
-		t.Problems = append(t.Problems, fmt.Sprintf("the script runs without the variables %s, because %s; "+
-			"update them, or use --env NAME or --secret NAME", jobenv.ListNames(dropped), why))
-	}
-	return dropped
+	t.Problems = append(t.Problems, fmt.Sprintf("the script runs without the variables %s, because %s; "+
+		"%s, or use --secret NAME, or --env NAME if every member may read the value", jobenv.ListNames(dropped), why, remedy))
+	return dropped, nil
 }
 
 // canSeal reports whether a worker that suits a job can open sealed variables. A node of an earlier release

@@ -24,18 +24,21 @@ func TestPassVariables(t *testing.T) {
 	small.Memory = 1 << 30
 	small.Capabilities = []string{protocol.LabelSealedEnv}
 	for name, c := range map[string]struct {
-		script                          string
-		given                           []sbatch.Option
-		peers                           []api.Peer
-		isPublic, isSealed, hasProblems bool
+		script                           string
+		given                            []sbatch.Option
+		peers                            []api.Peer
+		isRefused, isSealed, hasProblems bool
 	}{
 		"a new worker":       {script: "#SBATCH --export=TEST_TOKEN", peers: []api.Peer{old, small}, isSealed: true},
 		"named in the text":  {script: "#SBATCH -J x\necho $TEST_TOKEN", peers: []api.Peer{small}, isSealed: true},
 		"no directives":      {script: "echo $TEST_TOKEN", peers: []api.Peer{small}, isSealed: true},
-		"an old worker":      {script: "#SBATCH --export=TEST_TOKEN", peers: []api.Peer{old}, isPublic: true},
-		"only the old fits":  {script: "#SBATCH --export=TEST_TOKEN --mem 2G", peers: []api.Peer{old, small}, isPublic: true},
+		"an old worker":      {script: "#SBATCH --export=TEST_TOKEN", peers: []api.Peer{old}, isRefused: true},
+		"only the old fits":  {script: "#SBATCH --export=TEST_TOKEN --mem 2G", peers: []api.Peer{old, small}, isRefused: true},
 		"old, and not named": {script: "#SBATCH --export=ALL", peers: []api.Peer{old}, hasProblems: true},
-		"old, command line":  {given: []sbatch.Option{{Name: "export", Value: "TEST_TOKEN"}}, peers: []api.Peer{old}, hasProblems: true},
+		"old, command line":  {given: []sbatch.Option{{Name: "export", Value: "TEST_TOKEN"}}, peers: []api.Peer{old}, isRefused: true},
+		"no worker, named":   {script: "#SBATCH --export=ALL,TEST_TOKEN", isRefused: true},
+		"no worker, a value": {script: "#SBATCH --export=" + pair, isRefused: true},
+		"no worker, in text": {script: "#SBATCH -J x\necho $TEST_TOKEN", hasProblems: true},
 		"no worker":          {script: "#SBATCH --export=ALL", hasProblems: true},
 	} {
 		if err := os.WriteFile("job.sh", []byte(c.script), 0o600); err != nil {
@@ -46,9 +49,15 @@ func TestPassVariables(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		passVariables(s, got, c.peers)
+		_, err = passVariables(s, got, c.peers)
 		got.Close()
-		if slices.Contains(s.Spec.Env, pair) != c.isPublic || slices.Contains(s.Spec.SealedEnv, pair) != c.isSealed {
+		if (err != nil) != c.isRefused || strings.Contains(fmt.Sprint(err), "correct-horse") {
+			t.Errorf("%s: got the error %v", name, err)
+		}
+		if err != nil {
+			continue
+		}
+		if slices.Contains(s.Spec.Env, pair) || slices.Contains(s.Spec.SealedEnv, pair) != c.isSealed {
 			t.Errorf("%s: the token is not where it belongs; the notes are %q", name, got.Notes)
 		}
 		if (len(got.Problems) > 0) != c.hasProblems {

@@ -30,8 +30,6 @@ const maxScript = 1 << 20
 type Translation struct {
 	// IsSlurm means that the script has directives, or that the command line has options of sbatch.
 	IsSlurm bool
-	// ExportIsDirective means that Export comes from the script.
-	ExportIsDirective bool
 
 	Script   string        // the start of the script's text, or the command
 	Export   jobenv.Export // for jobenv.Inherit
@@ -155,9 +153,6 @@ func (t *Translation) read(directives []directive) (*request, error) {
 		t.echoed[d.name] = d.value
 		if d.name == "nodes" {
 			t.nodesOption = d.String()
-		}
-		if d.name == "export" {
-			t.ExportIsDirective = d.source == fromScript
 		}
 		switch {
 		case options[d.name] != nil:
