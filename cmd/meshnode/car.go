@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/meshnode/meshnode/internal/base/shellword"
 	"github.com/meshnode/meshnode/internal/cli/args/input"
 	"github.com/meshnode/meshnode/internal/cli/args/pathcheck"
 	"github.com/meshnode/meshnode/internal/cli/args/resolve"
@@ -123,7 +124,7 @@ func openCAR(stdin io.Reader, path string) (io.ReadCloser, int64, error) {
 		return nil, 0, errors.Join(err, file.Close())
 	case info.IsDir():
 		return nil, 0, errors.Join(clierr.WithHint(fmt.Errorf("%s is a folder, not a CAR file", path),
-			"store a folder with: meshnode add "+render.ShellQuote(path)), file.Close())
+			"store a folder with: meshnode add "+shellword.Path(path)), file.Close())
 	case !info.Mode().IsRegular():
 		return file, 0, nil
 	}

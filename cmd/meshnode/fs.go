@@ -11,11 +11,11 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/meshnode/meshnode/internal/base/shellword"
 	"github.com/meshnode/meshnode/internal/cli/args/pathcheck"
 	"github.com/meshnode/meshnode/internal/cli/args/resolve"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/treeops"
-	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/internal/server/localapi/route"
 	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/protocol"
@@ -60,7 +60,7 @@ func forEachSource(x *invocation, args []string, do func(src, dst string) error)
 			return err
 		case info.Kind != node.KindFolder:
 			return clierr.WithHint(fmt.Errorf("%s is not a folder, so it cannot take several sources", dst),
-				"create it first: meshnode fs mkdir -p "+render.ShellQuote(dst))
+				"create it first: meshnode fs mkdir -p "+shellword.Path(dst))
 		}
 	}
 	return eachPath(x, sources, func(src string) error {

@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/meshnode/meshnode/internal/base/location"
+	"github.com/meshnode/meshnode/internal/base/shellword"
 	"github.com/meshnode/meshnode/internal/cli/args/input"
 	"github.com/meshnode/meshnode/internal/cli/args/pathcheck"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
@@ -148,7 +149,7 @@ files with the same size and time, so it also resumes an interrupted download.`,
 			needsLocalDir := len(found) > 1 && !location.IsRemote(to)
 			if info, err := os.Stat(to); needsLocalDir && (err != nil || !info.IsDir()) {
 				return clierr.WithHint(fmt.Errorf("%s is not a directory, so it cannot take %d matches", to, len(found)),
-					"create it first: mkdir -p "+render.ShellQuote(to))
+					"create it first: mkdir -p "+shellword.Path(to))
 			}
 			if err := treeops.CheckCollisions(found, treeops.ListTree(x.ctx, x.tree)); err != nil {
 				return err

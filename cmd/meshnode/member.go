@@ -170,7 +170,7 @@ func takeoverText(x *invocation, orphans []api.OrphanedJob) (text string) {
 		if goesOn[st.Job] && st.Kind() == protocol.KindService {
 			name := render.ShortID(st.Submitter) + "/" + st.Name
 			text += fmt.Sprintf("to take over its service %q, run: %s submit --update --name %s FLAGS SCRIPT\n",
-				st.Name, x.Command(), render.Printable(render.ShellQuote(name)))
+				st.Name, x.Command(), render.ShellQuote(name))
 		}
 	}
 	return text

@@ -8,10 +8,10 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/meshnode/meshnode/internal/base/shellword"
 	"github.com/meshnode/meshnode/internal/cli/args/flagvalue"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/ui/advice"
-	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/internal/server/mount"
 	"github.com/meshnode/meshnode/internal/server/treefs"
 	"github.com/meshnode/meshnode/internal/server/webdav"
@@ -75,7 +75,7 @@ meshnode mount /mnt/results --path /jobs/results --read-only`,
 func runMount(x *invocation, files *treefs.FS, o *filesOptions) error {
 	dir := x.args[0]
 	err := mount.Run(x.ctx, mount.Config{Files: files, Dir: dir, Log: o.files.Log, Ready: func() {
-		fmt.Fprintf(x.out, "%s is at %s until Ctrl-C, or: umount %s\n", o.files.Root, dir, render.ShellQuote(dir))
+		fmt.Fprintf(x.out, "%s is at %s until Ctrl-C, or: umount %s\n", o.files.Root, dir, shellword.Path(dir))
 	}})
 	switch {
 	case errors.Is(err, mount.ErrUnsupported):
@@ -85,7 +85,7 @@ func runMount(x *invocation, files *treefs.FS, o *filesOptions) error {
 	case errors.Is(err, mount.ErrNoFUSE):
 		return clierr.WithHint(err, "load the fuse module, or give the container /dev/fuse; or run: meshnode webdav")
 	case errors.Is(err, mount.ErrMountpoint):
-		return clierr.WithHint(err, "use an empty directory: mkdir -p "+render.ShellQuote(dir))
+		return clierr.WithHint(err, "use an empty directory: mkdir -p "+shellword.Path(dir))
 	}
 	return err
 }

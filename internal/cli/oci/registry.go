@@ -19,6 +19,7 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/types"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/base/shellword"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/remote"
 )
@@ -168,15 +169,15 @@ func (r *registry) explain(err error) error {
 	hint := "check the registry's name and this machine's network; or pull the image elsewhere, and pass docker-archive:FILE"
 	switch {
 	case status == http.StatusUnauthorized, status == http.StatusForbidden:
-		hint = "check the image's name; if it is private, log in with: docker login " + host
+		hint = "check the image's name; if it is private, log in with: docker login " + shellword.Quote(host)
 	case status == http.StatusNotFound:
 		hint = "check the image's name and tag; for an image that only your Docker has, pass docker-daemon:NAME"
 	case status == http.StatusTooManyRequests:
-		hint = "try again later, or raise the registry's limit with: docker login " + host
+		hint = "try again later, or raise the registry's limit with: docker login " + shellword.Quote(host)
 	case untrusted:
 		hint = "name the certificate of the registry's authority in SSL_CERT_FILE"
 	case speaksHTTP && !r.ref.plainHTTP:
-		hint = "if the registry has no TLS, and you trust the network with your password, pass http://" + r.ref.name.Name()
+		hint = "if the registry has no TLS, and you trust the network with your password, pass " + shellword.Quote("http://"+r.ref.name.Name())
 	}
 	return clierr.WithHint(redact(err), hint)
 }

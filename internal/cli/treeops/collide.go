@@ -9,6 +9,7 @@ import (
 	"path"
 	"path/filepath"
 
+	"github.com/meshnode/meshnode/internal/base/shellword"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/internal/server/localapi"
@@ -148,7 +149,7 @@ func CheckConflictTarget(ctx context.Context, t *localapi.Tree, sources []string
 		if to, err := t.Stat(ctx, target); err == nil && to.Kind == node.KindFolder && to.Path == original {
 			return clierr.WithHint(fmt.Errorf("%s is a folder, so the conflict file cannot replace it", render.Printable(target)),
 				fmt.Sprintf("nothing was changed; move the file to another name, "+
-					"or into the folder with the target %s, or move the folder away first", render.ShellQuote(target+"/")))
+					"or into the folder with the target %s, or move the folder away first", shellword.Path(target+"/")))
 		}
 	}
 	return nil

@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/meshnode/meshnode/internal/base/location"
+	"github.com/meshnode/meshnode/internal/base/shellword"
 	"github.com/meshnode/meshnode/internal/cli/args/pathcheck"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
@@ -85,5 +86,5 @@ func isLocalDir(name string) bool {
 // original command would nest the source inside the directory, which now exists.
 func PrintResumeHint(command, from, to string) {
 	fmt.Fprintf(os.Stderr, "meshnode: the files transferred so far are in %s; resume with: meshnode fs %s --force %s %s\n",
-		render.Printable(to), command, render.ShellQuote(from), render.ShellQuote(to))
+		render.Printable(to), command, shellword.Path(from), shellword.Path(to))
 }

@@ -7,6 +7,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"github.com/meshnode/meshnode/internal/base/shellword"
 	"github.com/meshnode/meshnode/internal/dataflow/decimal"
 )
 
@@ -180,7 +181,7 @@ func (d *Doubt) Warning() string {
 func OrderedAsText(column string) string {
 	return fmt.Sprintf("column %q has values that were compared as text, because they are neither numbers such as -1234.5 "+
 		"nor dates or times in one form and one zone: give its type, as in format: {csv: {types: {at: timestamp}}}, "+
-		"or if text is intended, write %q in a job file, or -k %q", column, column+" text", column+":t")
+		"or if text is intended, write %q in a job file, or -k %s", column, column+" text", shellword.Quote(column+":t"))
 }
 
 var (

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/meshnode/meshnode/internal/base/quantity"
+	"github.com/meshnode/meshnode/internal/base/shellword"
 	"github.com/meshnode/meshnode/internal/exec/sandbox"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
 )
@@ -105,7 +106,7 @@ func confinement(d *sandbox.Description) []Finding {
 		}
 		out = append(out, problem("sandbox", Warn,
 			"these programs on PATH cannot run in the sandbox: "+quantity.JoinUpTo(byNeed[path], ", ", maxClosed),
-			"if members may read all of it, restart this node with --sandbox-read "+path))
+			"if members may read all of it, restart this node with --sandbox-read "+shellword.Quote(path)))
 	}
 	return out
 }

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/meshnode/meshnode/internal/base/shellword"
 	"github.com/meshnode/meshnode/internal/exec/sandbox/pathset"
 )
 
@@ -37,7 +38,7 @@ func (p *Policy) refuse(closed []Closed, dir string) error {
 	wanted := map[string]bool{}
 	for _, c := range closed {
 		message := fmt.Sprintf("meshnode: %s cannot run in this node's sandbox; the node's owner can allow it with --sandbox-read %s",
-			c.Program, c.Needs)
+			c.Program, shellword.Quote(c.Needs))
 		script := "#!/bin/sh\nprintf '%s\\n' '" + strings.ReplaceAll(message, "'", `'\''`) + "' >&2\nexit 126\n"
 		path, draft := filepath.Join(dir, filepath.Base(c.Program)), dir+".new"
 		wanted[path] = true

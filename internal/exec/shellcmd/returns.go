@@ -6,6 +6,8 @@ import (
 	"strings"
 
 	"github.com/bmatcuk/doublestar/v4"
+
+	"github.com/meshnode/meshnode/internal/base/shellword"
 )
 
 // Everything is the pattern of all that a command has created or changed in a directory. Unlike other
@@ -103,7 +105,7 @@ func CheckReturns(names []string) error {
 	for _, name := range names {
 		if strings.HasPrefix(name, "mesh:/") {
 			return fmt.Errorf("--return takes a path in the task's directory; to store the returned files in the shared tree, "+
-				"run meshnode job result JOB --files %s", name)
+				"run meshnode job result JOB --files %s", shellword.Quote(name))
 		}
 	}
 	return nil

@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"github.com/meshnode/meshnode/internal/base/shellword"
 	"github.com/meshnode/meshnode/internal/exec/resource"
 	"github.com/meshnode/meshnode/internal/sys/disk"
 	"github.com/meshnode/meshnode/protocol"
@@ -31,7 +32,7 @@ func CompileGo(ctx context.Context, source, out string) error {
 	if err != nil {
 		return fmt.Errorf("compiling %s needs the go tool, which is not in PATH: "+
 			"install Go, or compile it elsewhere (GOOS=wasip1 GOARCH=wasm go build -o x.wasm %s) and pass the .wasm",
-			source, filepath.Base(source))
+			source, shellword.Path(filepath.Base(source)))
 	}
 	text, err := readSource(source)
 	if err != nil {

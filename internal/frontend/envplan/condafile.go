@@ -9,7 +9,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/meshnode/meshnode/internal/frontend/parallel"
+	"github.com/meshnode/meshnode/internal/base/shellword"
 )
 
 // condaFiles are the names under which a project describes its conda environment.
@@ -74,7 +74,7 @@ func (m machine) describedBy(file, shown string) (string, error) {
 	} else if prefix != "" && !filepath.IsAbs(prefix) {
 		prefix = filepath.Join(filepath.Dir(file), prefix)
 	}
-	create := "conda env create -f " + parallel.Quote(shown)
+	create := "conda env create -f " + shellword.Quote(shown)
 	switch {
 	case IsConda(prefix):
 		return prefix, nil

@@ -11,7 +11,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/meshnode/meshnode/internal/frontend/parallel"
+	"github.com/meshnode/meshnode/internal/base/shellword"
 	"github.com/meshnode/meshnode/internal/frontend/shelltext"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -245,7 +245,7 @@ func (p *planner) checkActivations(wants []want) {
 			p.problemf("the script %s the environment %s, which is not sent; add %s", verb, target, p.suggest("--extra-env", w.source))
 		default:
 			p.problemf("the script %s the environment %s, but a job has only one that is not conda's; send it with --python-env %s",
-				verb, target, parallel.Quote(p.relative(w.source)))
+				verb, target, shellword.Quote(p.relative(w.source)))
 		}
 	}
 }
@@ -267,7 +267,7 @@ func (p *planner) checkInherited() {
 
 // suggest records and returns a flag that names an environment.
 func (p *planner) suggest(flag, source string) string {
-	flag += " " + parallel.Quote(p.relative(source))
+	flag += " " + shellword.Quote(p.relative(source))
 	p.Flags = append(p.Flags, flag)
 	return flag
 }

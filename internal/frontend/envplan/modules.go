@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/meshnode/meshnode/internal/frontend/parallel"
+	"github.com/meshnode/meshnode/internal/base/shellword"
 	"github.com/meshnode/meshnode/internal/frontend/shelltext"
 )
 
@@ -116,9 +116,9 @@ func (p *planner) checkModules() {
 func (p *planner) checkModule(m *Module) {
 	var flags []string
 	for _, dir := range m.Dirs {
-		flag := "--file " + parallel.Quote(p.toSend(dir))
+		flag := "--file " + shellword.Quote(p.toSend(dir))
 		if isEnvironment(installation(dir)) && len(p.Paths) == 0 && !p.wantsAny {
-			flag = "--python-env " + parallel.Quote(installation(dir))
+			flag = "--python-env " + shellword.Quote(installation(dir))
 		}
 		if !p.sendsPath(dir) && !slices.Contains(flags, flag) {
 			flags = append(flags, flag)

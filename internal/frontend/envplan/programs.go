@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/meshnode/meshnode/internal/frontend/parallel"
+	"github.com/meshnode/meshnode/internal/base/shellword"
 )
 
 var (
@@ -47,7 +47,7 @@ func (p *planner) checkPrograms(wants []want) {
 			p.Shell.Path = append(p.Shell.Path, dir)
 		case !slices.Contains(reported, send):
 			reported = append(reported, send)
-			p.problemf("the script runs %s, which is in your PATH but is not sent; add %s", name, p.withProject("--file "+parallel.Quote(send)))
+			p.problemf("the script runs %s, which is in your PATH but is not sent; add %s", name, p.withProject("--file "+shellword.Quote(send)))
 		}
 	}
 }

@@ -9,9 +9,9 @@ import (
 	"strings"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/base/shellword"
 	"github.com/meshnode/meshnode/internal/data/bundlefile"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
-	"github.com/meshnode/meshnode/internal/frontend/parallel"
 	"github.com/meshnode/meshnode/internal/frontend/parallel/bundle"
 	"github.com/meshnode/meshnode/internal/frontend/shelltext"
 	"github.com/meshnode/meshnode/protocol"
@@ -159,9 +159,9 @@ func warnUnsent(o Options, e *shellcmd.Command, packed *bundle.Packed, warn func
 		}
 		mentions := func(other string) bool { return strings.HasPrefix(path.Clean(other)+"/", name+"/") }
 		if _, sent := packed.Input(path.Join(e.Dir, name)); !sent && !slices.ContainsFunc(named, mentions) {
-			text := fmt.Sprintf("the argument %[1]s is a local directory, and is not sent; add --file %[1]s if the script reads it", parallel.Quote(word))
+			text := fmt.Sprintf("the argument %[1]s is a local directory, and is not sent; add --file %[1]s if the script reads it", shellword.Quote(word))
 			if checkReturns(Options{Project: o.Project, Array: o.Array, Returns: []string{word}}) == nil {
-				text += ", or --return " + parallel.Quote(word) + " if it writes there"
+				text += ", or --return " + shellword.Quote(word) + " if it writes there"
 			}
 			warn(text)
 			dirs = append(dirs, name)

@@ -5,7 +5,7 @@ import (
 	"path/filepath"
 	"slices"
 
-	"github.com/meshnode/meshnode/internal/frontend/parallel"
+	"github.com/meshnode/meshnode/internal/base/shellword"
 	"github.com/meshnode/meshnode/internal/frontend/parallel/bundle"
 )
 
@@ -72,12 +72,12 @@ func (j *Job) remedies(needs []need) (unsent []Unsent) {
 		includes, _ = bundle.PreviewProject(j.physical, false) // the reason does not change the advice
 	}
 	for _, n := range j.outermost(needs) {
-		u, flag := Unsent{Path: path.Clean(n.local)}, "--file "+parallel.Quote(n.local)
+		u, flag := Unsent{Path: path.Clean(n.local)}, "--file "+shellword.Quote(n.local)
 		switch {
 		case n.isOutput && !j.acceptsReturn(n.local):
 			continue
 		case n.isOutput:
-			flag = "--return " + parallel.Quote(n.local)
+			flag = "--return " + shellword.Quote(n.local)
 		case j.holdsProject(n.local) && !needsProject(n):
 			continue
 		}

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"github.com/meshnode/meshnode/internal/base/shellword"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
-	"github.com/meshnode/meshnode/internal/frontend/parallel"
 	"github.com/meshnode/meshnode/internal/frontend/parallel/bundle"
 )
 
@@ -68,7 +68,7 @@ func returnOutside(o *Options, b *bundle.Bundle, physical string) (notes []strin
 			o.Returns = append(slices.Clip(o.Returns), path.Join(p.Remote, shellcmd.Everything))
 		case !o.Project && !bundle.Leaves(p.Remote):
 			notes = append(notes, fmt.Sprintf("what the script changes in %s comes back to ./%s; to change the original, %s",
-				parallel.Quote(p.Local), p.Remote, ProjectAdvice(physical)))
+				shellword.Quote(p.Local), p.Remote, ProjectAdvice(physical)))
 		}
 	}
 	return notes

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/base/shellword"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -78,7 +79,7 @@ func ReportLeftOut(left protocol.LeftOut) []string {
 	for _, o := range left {
 		for _, name := range o.Names[:min(len(o.Names), maxNamedOmissions)] {
 			if flag := omissionKinds[o.Kind].flag; flag != "" {
-				flags = append(flags, flag+ShellQuote(name))
+				flags = append(flags, flag+shellword.Quote(name))
 			}
 		}
 	}
@@ -116,13 +117,4 @@ func LeftOutOfFailed(st api.JobStatus) protocol.LeftOut {
 		return nil
 	}
 	return st.LeftOut
-}
-
-// ShellQuote quotes s for a shell if necessary.
-func ShellQuote(s string) string {
-	const plain = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789/.-_~"
-	if s != "" && strings.Trim(s, plain) == "" {
-		return s
-	}
-	return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'"
 }

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/base/shellword"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -20,7 +21,8 @@ func FindMounts(ctx context.Context, stat StatFunc, mounts []protocol.Mount) err
 		info, err := stat(ctx, m.Path)
 		switch {
 		case errors.Is(err, fs.ErrNotExist) && !errors.Is(err, api.ErrUnreachable):
-			return fmt.Errorf("%w: cannot mount mesh:%s, which does not exist; create it with: meshnode fs mkdir -p %[2]s", api.ErrInput, m.Path)
+			return fmt.Errorf("%w: cannot mount mesh:%s, which does not exist; create it with: meshnode fs mkdir -p %s",
+				api.ErrInput, m.Path, shellword.Quote(m.Path))
 		case errors.Is(err, api.ErrNotFolder), err == nil && info.Kind != api.KindFolder:
 			return fmt.Errorf("%w: cannot mount mesh:%s, which is not a directory; name a directory, not a file or a link", api.ErrInput, m.Path)
 		case err != nil:

@@ -2,8 +2,8 @@ package localapi
 
 import (
 	"errors"
-	"strings"
-	"unicode"
+
+	"github.com/meshnode/meshnode/internal/base/shellword"
 )
 
 var (
@@ -19,11 +19,5 @@ var (
 type NotRunningError struct{ Dir string }
 
 func (e *NotRunningError) Error() string {
-	dir := e.Dir
-	if strings.ContainsFunc(dir, func(r rune) bool {
-		return !strings.ContainsRune("/._-+:@", r) && !unicode.IsLetter(r) && !unicode.IsDigit(r)
-	}) {
-		dir = "'" + strings.ReplaceAll(dir, "'", `'\''`) + "'" // shell quoting
-	}
-	return "no node is running in " + e.Dir + "; start one with: meshnode --dir " + dir + " start"
+	return "no node is running in " + e.Dir + "; start one with: meshnode --dir " + shellword.Quote(e.Dir) + " start"
 }

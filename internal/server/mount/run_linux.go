@@ -16,6 +16,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/meshnode/meshnode/internal/base/lifetime"
+	"github.com/meshnode/meshnode/internal/base/shellword"
 	"github.com/meshnode/meshnode/internal/server/treefs"
 )
 
@@ -167,7 +168,7 @@ func mountpoint(dir string) (string, error) {
 	case err != nil:
 		return "", fmt.Errorf("%w: %w", ErrMountpoint, err)
 	case isMounted(dir):
-		return "", fmt.Errorf("%s: %w: it is already mounted; unmount it first: umount %s", dir, ErrMountpoint, dir)
+		return "", fmt.Errorf("%s: %w: it is already mounted; unmount it first: umount %s", dir, ErrMountpoint, shellword.Path(dir))
 	case len(in) > 0:
 		return "", fmt.Errorf("%s: %w: the folder is not empty, and the mount would hide its contents", dir, ErrMountpoint)
 	}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/location"
+	"github.com/meshnode/meshnode/internal/base/shellword"
 	"github.com/meshnode/meshnode/internal/cli/args/pathcheck"
 	"github.com/meshnode/meshnode/internal/cli/args/resolve"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
@@ -67,7 +68,7 @@ func CheckEncoding(inputs []string) error {
 
 func wideError(what, path string) error {
 	return clierr.WithHint(fmt.Errorf("%s is UTF-16 or UTF-32 text, which cannot be compared as bytes", what),
-		"convert it first: iconv -f UTF-16 -t UTF-8 "+render.ShellQuote(path))
+		"convert it first: iconv -f UTF-16 -t UTF-8 "+shellword.Path(path))
 }
 
 // markLength is the length of the longest byte-order mark.

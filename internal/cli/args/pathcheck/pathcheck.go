@@ -16,8 +16,8 @@ import (
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/base/location"
+	"github.com/meshnode/meshnode/internal/base/shellword"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
-	"github.com/meshnode/meshnode/internal/cli/ui/render"
 )
 
 // Exists returns a clear error for a missing path, without a round trip to the node.
@@ -39,7 +39,7 @@ func ParentExists(path string) error {
 	dir := filepath.Dir(path)
 	info, err := os.Stat(dir)
 	if err != nil || !info.IsDir() {
-		return clierr.WithHint(fmt.Errorf("%s: directory %s does not exist", path, dir), "create it first: mkdir -p "+render.ShellQuote(dir))
+		return clierr.WithHint(fmt.Errorf("%s: directory %s does not exist", path, dir), "create it first: mkdir -p "+shellword.Path(dir))
 	}
 	return nil
 }
@@ -77,5 +77,5 @@ func HintMissingParent(err error, dst string) error {
 	if !errors.Is(err, fs.ErrNotExist) || !errors.As(err, &at) || at.Path != directory {
 		return err
 	}
-	return clierr.WithHint(Simplify(err), "create the folder first: meshnode fs mkdir -p "+render.ShellQuote(directory))
+	return clierr.WithHint(Simplify(err), "create the folder first: meshnode fs mkdir -p "+shellword.Path(directory))
 }

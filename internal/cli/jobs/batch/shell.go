@@ -13,6 +13,7 @@ import (
 	"syscall"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/base/shellword"
 	"github.com/meshnode/meshnode/internal/cli/args/pathcheck"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/jobs/result"
@@ -178,7 +179,7 @@ func fetchSet(ctx context.Context, c *localapi.Client, root protocol.CID, dir st
 // noteMounts says that a rebuilt task lacks its mounts. Debugging must not change the shared tree unasked.
 func noteMounts(stderr io.Writer, mounts []protocol.Mount) {
 	for _, m := range mounts {
-		path, target := render.Printable(render.ShellQuote(m.Path)), render.Printable(render.ShellQuote(m.Target))
+		path, target := shellword.Quote(m.Path), shellword.Path(m.Target)
 		fmt.Fprintf(stderr, "meshnode: the task has mesh:%s at %s, but this shell does not; to see it there, run: "+
 			"meshnode mount --read-only --path %[1]s %[2]s\n", path, target)
 	}
@@ -194,7 +195,7 @@ func introduce(stderr io.Writer, t api.CommandTask, e *shellcmd.Command, dir str
 		redirect = ` < "$` + stdinVar + `"`
 	}
 	fmt.Fprintf(stderr, "meshnode: task %s is rebuilt in %s, %s\nmeshnode: its command is: %s\nmeshnode: run it with: %s -c \"$%s\"%s\n",
-		t.Task, render.Printable(dir), fate, render.Printable(shellcmd.Abbreviate(e.Command)), render.Printable(cmp.Or(e.Shell, "sh")), commandVar, redirect)
+		t.Task, render.Printable(dir), fate, render.Printable(shellcmd.Abbreviate(e.Command)), shellword.Quote(cmp.Or(e.Shell, "sh")), commandVar, redirect)
 }
 
 // runAttached runs a process on this one's standard streams.

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/meshnode/meshnode/internal/base/quantity"
+	"github.com/meshnode/meshnode/internal/base/shellword"
 	"github.com/meshnode/meshnode/internal/cli/ui/advice"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/internal/frontend/parallel/bundle"
@@ -64,14 +65,14 @@ func missingFile(p *plan.Plan, x *outcome) string {
 		case !wasSent(name):
 			call := ""
 			if x.end.Exit == advice.ExitNoCommand && word == name && !strings.Contains(name, "/") {
-				call = ", and call it ./" + name
+				call = ", and call it " + render.ShellQuote("./"+name)
 			}
 			return fmt.Sprintf("%s is a local file, and commands see only the files sent with them: "+
 				"before the command, add --file %s%s", name, render.ShellQuote(name), call)
 		case x.end.Exit == advice.ExitNoCommand && word == name && !strings.Contains(name, "/"):
-			return fmt.Sprintf("the shell does not search the working directory for %s: write ./%s", name, name)
+			return fmt.Sprintf("the shell does not search the working directory for %s: write %s", name, render.ShellQuote("./"+name))
 		case x.end.Exit == advice.ExitNotExecutable:
-			return fmt.Sprintf("%s is not executable: run chmod +x on it first, or name its interpreter, as in: sh %s", name, name)
+			return fmt.Sprintf("%s is not executable: run chmod +x on it first, or name its interpreter, as in: sh %s", name, shellword.Path(name))
 		}
 	}
 	if x.end.Exit == advice.ExitNoCommand && p.Options.Image == nil {

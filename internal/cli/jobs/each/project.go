@@ -7,11 +7,11 @@ import (
 	"slices"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/base/shellword"
 	"github.com/meshnode/meshnode/internal/cli/jobs/submit"
 	"github.com/meshnode/meshnode/internal/cli/ui/notice"
 	"github.com/meshnode/meshnode/internal/frontend/envplan"
 	"github.com/meshnode/meshnode/internal/frontend/jobenv"
-	"github.com/meshnode/meshnode/internal/frontend/parallel"
 	"github.com/meshnode/meshnode/internal/frontend/parallel/bundle"
 	"github.com/meshnode/meshnode/internal/frontend/parallel/plan"
 	"github.com/meshnode/meshnode/internal/frontend/pipeline"
@@ -45,7 +45,7 @@ func (r *runner) completeProject(ctx context.Context, env envplan.Plan, stderr i
 	pipeline.ReportPlaces(ctx, r.client, r.plan.Options.Require, notify)
 	flags := slices.Clone(env.Flags)
 	for _, link := range r.bundle.UnsentLinks() {
-		flags = append(flags, "--file "+parallel.Quote(link))
+		flags = append(flags, "--file "+shellword.Quote(link))
 	}
 	pipeline.Suggest(notify, flags)
 }

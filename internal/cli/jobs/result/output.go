@@ -15,6 +15,7 @@ import (
 	"strings"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/base/shellword"
 	"github.com/meshnode/meshnode/internal/cli/args/pathcheck"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/remote"
@@ -153,7 +154,7 @@ func CheckLocal(path string) error {
 	o := Output{Path: path}
 	if name, inTree := o.InTree(); inTree {
 		return clierr.WithHint(fmt.Errorf("%s: the output must be a local file", path),
-			"to store it in the shared tree, use a pipe: ... | meshnode put - "+render.ShellQuote(name))
+			"to store it in the shared tree, use a pipe: ... | meshnode put - "+shellword.Path(name))
 	}
 	return o.Check()
 }

@@ -10,6 +10,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/meshnode/meshnode/internal/base/shellword"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/node/config"
 	"github.com/meshnode/meshnode/internal/cli/ui/advice"
@@ -114,8 +115,9 @@ func startHint(home config.Home, o *Options, err error) error {
 	case errors.Is(err, node.ErrSandboxPath):
 		return clierr.WithHint(err, "give --sandbox-read and --sandbox-write existing paths outside "+o.Config.Dir)
 	case errors.As(err, new(*node.TakenError)):
-		return clierr.WithHint(err, fmt.Sprintf("keep that node and join with a second one in its own directory (meshnode --dir %s-2 "+
-			"start --join TOKEN); or, if you no longer need anything in %s, move it away and repeat this command", o.Config.Dir, o.Config.Dir))
+		return clierr.WithHint(err, fmt.Sprintf("keep that node and join with a second one in its own directory (meshnode --dir %s "+
+			"start --join TOKEN); or, if you no longer need anything in %s, move it away and repeat this command",
+			shellword.Quote(o.Config.Dir+"-2"), o.Config.Dir))
 	case errors.As(err, &removed) && removed.Subject == removed.Node:
 		return clierr.WithStatus(clierr.WithHint(err, advice.Rejoin(o.Config.Dir)), clierr.StatusRemoved)
 	case errors.Is(err, node.ErrRemoved):
@@ -146,7 +148,7 @@ func startHint(home config.Home, o *Options, err error) error {
 	case errors.Is(err, os.ErrPermission):
 		return clierr.WithHint(err, "choose a writable directory with --dir")
 	case errors.Is(err, node.ErrRegionFull):
-		return clierr.WithHint(err, "choose another region, such as --region "+o.Config.Region+"2")
+		return clierr.WithHint(err, "choose another region, such as --region "+shellword.Quote(o.Config.Region+"2"))
 	case o.Config.Join != "" && errors.Is(err, protocol.ErrExpired):
 		return clierr.WithHint(err, "compare the clocks of this machine and the one that created the token; "+
 			"if both are right, create a new token there (meshnode invite)")

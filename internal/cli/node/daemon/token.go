@@ -9,6 +9,7 @@ import (
 	"os"
 	"strings"
 
+	"github.com/meshnode/meshnode/internal/base/shellword"
 	"github.com/meshnode/meshnode/internal/cli/args/input"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
 )
@@ -29,7 +30,7 @@ func ReadTokenFile(path string, stderr io.Writer) (string, error) {
 	const others = 0o077
 	if info, err := f.Stat(); err == nil && info.Mode().IsRegular() && info.Mode().Perm()&others != 0 {
 		fmt.Fprintf(stderr, "meshnode: warning: other users can read the token in %s; protect it with: chmod 600 %s\n",
-			render.Printable(path), render.ShellQuote(path))
+			render.Printable(path), shellword.Path(path))
 	}
 	token, err := tokenLine(f)
 	if err != nil {

@@ -187,9 +187,9 @@ func (s *Service) LogCommand() string {
 	case s.Manager == daemon.Launchd:
 		return "tail " + render.ShellQuote(filepath.Join(s.dir, daemon.LogName))
 	case s.System:
-		return "sudo journalctl -u " + s.Name
+		return "sudo journalctl -u " + render.ShellQuote(s.Name)
 	}
-	return "journalctl --user -u " + s.Name
+	return "journalctl --user -u " + render.ShellQuote(s.Name)
 }
 
 // control runs a command that changes the service, with sudo if that is needed.

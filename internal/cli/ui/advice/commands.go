@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/base/shellword"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -49,15 +50,15 @@ func failedCommand(spec api.JobSpec, st api.JobStatus) string {
 		notSearched := status == ExitNoCommand && word == name
 		switch {
 		case shipped && missing && notSearched:
-			return fmt.Sprintf("the shell does not search the task's directory for commands: write ./%s instead of %s", name, name)
+			return fmt.Sprintf("the shell does not search the task's directory for commands: write %s instead of %s", shellword.Quote("./"+name), name)
 		case shipped && status == ExitNotExecutable && missing:
-			return fmt.Sprintf("%s is not executable: run chmod +x on it first, or name its interpreter, as in: exec:sh %s", name, name)
+			return fmt.Sprintf("%s is not executable: run chmod +x on it first, or name its interpreter, as in: exec:sh %s", name, shellword.Path(name))
 		case !shipped && missing && IsLocalFile(name):
 			call := ""
 			if status == ExitNoCommand {
-				call = ", and call it ./" + name
+				call = ", and call it " + shellword.Quote("./"+name)
 			}
-			return fmt.Sprintf("%s is a local file, and tasks see only the files sent with the job: add --file %s%s", name, name, call)
+			return fmt.Sprintf("%s is a local file, and tasks see only the files sent with the job: add --file %s%s", name, shellword.Quote(name), call)
 		case status == exitNoMatch && slices.Contains([]string{"grep", "egrep", "fgrep", "zgrep"}, name):
 			return fmt.Sprintf("%s exits with status 1 when nothing matches, which fails the task; to allow that, write exec:%s WORD || [ $? = 1 ]", name, name)
 		}

@@ -19,6 +19,7 @@ import (
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/base/quantity"
+	"github.com/meshnode/meshnode/internal/base/shellword"
 	"github.com/meshnode/meshnode/internal/base/sorting"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/node/config"
@@ -203,7 +204,7 @@ const ForeignContent = "add it again on the IPFS node with: ipfs add -r --cid-ve
 // Rejoin returns the hint for a node that was removed from its mesh.
 func Rejoin(dir string) string {
 	return fmt.Sprintf("ask an admin for a new token (meshnode invite), "+
-		"and join as a new node in its own directory (meshnode --dir %s-2 start --join TOKEN)", dir)
+		"and join as a new node in its own directory (meshnode --dir %s start --join TOKEN)", shellword.Quote(dir+"-2"))
 }
 
 // Drain adds a hint to the error of an incomplete drain. The user sees shown, which is err with

@@ -4,14 +4,14 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/meshnode/meshnode/internal/cli/ui/render"
+	"github.com/meshnode/meshnode/internal/base/shellword"
 	"github.com/meshnode/meshnode/internal/sys/disk"
 )
 
 // ForProgram says which command runs a file that was given to another one. It returns "" unless
 // the file's extension or first line shows what it is.
 func ForProgram(name string) string {
-	quoted := render.Printable(render.ShellQuote(name))
+	quoted := shellword.Path(name)
 	asScript := "run a script with: meshnode submit --wait " + quoted
 	switch strings.ToLower(filepath.Ext(name)) {
 	case ".py", ".sh", ".bash", ".r", ".jl", ".pl", ".rb", ".js", ".sbatch", ".slurm":

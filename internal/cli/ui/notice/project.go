@@ -8,9 +8,9 @@ import (
 
 	"github.com/meshnode/meshnode/internal/base/location"
 	"github.com/meshnode/meshnode/internal/base/quantity"
+	"github.com/meshnode/meshnode/internal/base/shellword"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/internal/exec/secret"
-	"github.com/meshnode/meshnode/internal/frontend/parallel"
 	"github.com/meshnode/meshnode/internal/frontend/pipeline"
 	"github.com/meshnode/meshnode/internal/job/overview"
 	"github.com/meshnode/meshnode/protocol"
@@ -46,10 +46,10 @@ func commandWith(args, flags []string) string {
 
 // quoteArgument leaves a word such as --project=all as it is.
 func quoteArgument(word string) string {
-	if name, value, assigns := strings.Cut(word, "="); assigns {
-		return parallel.Quote(name) + "=" + parallel.Quote(value)
+	if name, value, assigns := strings.Cut(word, "="); assigns && name != "" {
+		return shellword.Quote(name) + "=" + shellword.Quote(value)
 	}
-	return parallel.Quote(word)
+	return shellword.Quote(word)
 }
 
 func redactArgument(word string) string {

@@ -13,7 +13,7 @@ import (
 
 	"github.com/vbauerster/mpb/v8/cwriter"
 
-	"github.com/meshnode/meshnode/internal/job/overview"
+	"github.com/meshnode/meshnode/internal/base/shellword"
 )
 
 // Logs and the names of jobs, nodes and files come from other users. Terminals interpret control
@@ -100,5 +100,5 @@ func IsInteractive(f *os.File) bool {
 	return IsTerminal(f) && os.Getenv("TERM") != "dumb"
 }
 
-// ShellQuote quotes s for a shell if necessary.
-func ShellQuote(s string) string { return overview.ShellQuote(s) }
+// ShellQuote is shellword.Quote, for a word of a command that a hint offers.
+func ShellQuote(s string) string { return shellword.Quote(s) }
