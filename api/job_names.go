@@ -7,15 +7,16 @@ import (
 )
 
 // JobUse says what a caller will do with a job that it names. That decides when a name without a member
-// may mean another member's job.
+// may mean another member's job. It never does if the caller has a job of that name, even a removed one.
 type JobUse string
 
 // The uses of a job.
 const (
-	UseRead  JobUse = ""      // read it or depend on it; any member's job will do
-	UseEnd   JobUse = "end"   // cancel or remove it; another's only if no third member uses the name
-	UseLoad  JobUse = "load"  // unpickle its record and results; another's only if that member is trusted
-	UseEnter JobUse = "enter" // connect to it or update it; never another's
+	UseRead   JobUse = ""       // read it; any member's job will do
+	UseDepend JobUse = "depend" // wait for it, or use its files; another's only if no third member uses the name
+	UseEnd    JobUse = "end"    // cancel or remove it; another's only if no third member uses the name
+	UseLoad   JobUse = "load"   // unpickle its record and results; another's only if that member is trusted
+	UseEnter  JobUse = "enter"  // connect to it or update it; never another's
 )
 
 // ResolvedJob is the job that a name or an ID means.

@@ -75,7 +75,8 @@ type JobUse = api.JobUse
 type ResolvedJob = api.ResolvedJob
 
 // ResolveJob returns the job with an ID, a part of one, a name or MEMBER/NAME. A name means this node's
-// newest such job, if it has one. ResolveJob fails with ErrUnknownJob, ErrInput and ErrNoAccess.
+// newest such job, if it has one, and no job if all of those were removed. ResolveJob fails with
+// ErrUnknownJob, ErrInput and ErrNoAccess.
 func (n *Node) ResolveJob(ctx context.Context, text string, use JobUse) (ResolvedJob, error) {
 	return n.finder.ResolveFor(ctx, text, use)
 }

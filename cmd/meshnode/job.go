@@ -2,7 +2,6 @@ package main
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -29,8 +28,9 @@ func newJob(a *app) *cobra.Command {
 		short: "List jobs, get their logs and results, or cancel them",
 		details: `These commands work from any node, even if the submitter is offline. JOB is a job's ID, a
 prefix of the ID, its name (--name), or MEMBER/NAME. A name means your own newest such job.
-If you have none, it means another member's, but cancel, rm and takeover refuse if several
-members have one. For a service or a schedule, it prefers a version that has not ended.`,
+If you have none and removed none, it means another member's. If several members have one,
+the commands that change the job or use its files refuse. For a service or a schedule, a
+name prefers a version that has not ended.`,
 		example: `meshnode job ls
 meshnode job logs -f train
 meshnode job result train --files .
@@ -42,55 +42,6 @@ meshnode job cancel train`,
 			newJobTakeOver(a),
 		},
 	})
-}
-
-// onJob resolves the first argument of a command to a job.
-func onJob(run func(*invocation, protocol.CID) error) func(*invocation) error {
-	return func(x *invocation) error {
-		job, err := x.job(x.args[0], api.UseRead)
-		if err != nil {
-			return err
-		}
-		return run(x, job)
-	}
-}
-
-// reportOnJob is like onJob for a command that may show a job's failure.
-func reportOnJob(report func(*invocation, protocol.CID) error) func(*invocation) error {
-	return onJob(func(x *invocation, job protocol.CID) error {
-		err := report(x, job)
-		if err == nil && x.json {
-			return nil
-		}
-		return submit.EndReport(x.ctx, x.node, job, err, x.stderr)
-	})
-}
-
-// changeJobs calls do to cancel, remove or take over the job of each argument. It returns the last error and prints
-// the others.
-func changeJobs(x *invocation, do func(text string, job protocol.CID) error) (failed error) {
-	for _, text := range x.args {
-		job, err := x.job(text, api.UseEnd)
-		if err == nil {
-			err = do(text, job)
-		}
-		if x.ctx.Err() != nil {
-			return context.Cause(x.ctx)
-		} else if err != nil {
-			advice.PrintError(os.Stderr, x.Home, failed)
-			failed = err
-		}
-	}
-	return failed
-}
-
-// job resolves a job's name or ID.
-func (x *invocation) job(text string, use api.JobUse) (protocol.CID, error) {
-	job, err := resolve.Job(x.ctx, x.node, text, use, os.Stderr)
-	if err != nil {
-		return "", clierr.WithHint(err, "list the jobs with: "+x.Command()+" job ls")
-	}
-	return job, nil
 }
 
 func newJobWait(a *app) *cobra.Command {
@@ -121,6 +72,13 @@ or each failed. Ctrl-C stops waiting and leaves the job running.`,
 
 func newJobResult(a *app) *cobra.Command {
 	var out result.Output
+	fetch := func(x *invocation, job protocol.CID) error {
+		if err := out.Fetch(x.ctx, x.node, job, x.out, os.Stderr); err != nil {
+			return err
+		}
+		x.warnOfRivalFiles(job)
+		return nil
+	}
 	cmd := a.define(command{
 		use:   "result JOB",
 		short: "Print or save a job's result",
@@ -157,13 +115,13 @@ meshnode job result JOB --node laptop --files other`,
 			out.Remote = &x.remote
 			return cmp.Or(out.Check(), out.CheckBucket(x.ctx))
 		},
-		onNode: reportOnJob(func(x *invocation, job protocol.CID) error {
-			if err := out.Fetch(x.ctx, x.node, job, x.out, os.Stderr); err != nil {
-				return err
+		onNode: func(x *invocation) error {
+			use := api.UseRead
+			if out.Files != "" {
+				use = api.UseDepend
 			}
-			x.warnOfRivalFiles(job)
-			return nil
-		}),
+			return onJob(use, withEndReport(fetch))(x)
+		},
 	})
 	cmd.Flags().StringVarP(&out.Path, "out", "o", "", "file for the result, local, mesh:/PATH or s3://; with --parts, a new folder")
 	cmd.Flags().BoolVar(&out.Parts, "parts", false, "write one file per partition: part-00000, part-00001, ...")
@@ -187,11 +145,12 @@ affected. The finished tasks of an array stay available to job result --partial 
 retry, and job result --files fetches what a stopped script had written. If one job
 cannot be cancelled, the others still are, and the exit status is 1.
 
-If you have no job of a name and only one other member has, the name means that member's.`,
+If you have no job of a name, removed none, and only one other member has one, the name
+means that member's. On a terminal, you are asked first; MEMBER/NAME avoids the question.`,
 		example: "meshnode job cancel JOB\nmeshnode job cancel train evaluate\nmeshnode job cancel sweep --task 17",
 		args:    atLeast(1, "one or more jobs"),
 		onNode: func(x *invocation) error {
-			return changeJobs(x, func(text string, job protocol.CID) error { return cancelJob(x, text, job, task) })
+			return changeJobs(x, "cancel", func(text string, job protocol.CID) error { return cancelJob(x, text, job, task) })
 		},
 	})
 	cmd.Flags().StringVar(&task, "task", "", "cancel only this task of submit or each: an index of an array, STAGE/INDEX, or a schedule's next run with next")
@@ -245,13 +204,14 @@ job needs them. Garbage is collected automatically, or at once by meshnode gc --
 The job's submitter and any admin may remove it. Cancel a running job first. If one job
 cannot be removed, the others still are, and the exit status is 1.
 
-If you have no job of a name and only one other member has, the name means that member's.`,
+If you have no job of a name, removed none, and only one other member has one, the name
+means that member's. On a terminal, you are asked first; MEMBER/NAME avoids the question.`,
 		example: "meshnode job rm train\nmeshnode job rm train train-retry1 && meshnode gc --all",
 		args:    atLeast(1, "one or more jobs"),
 		json:    true,
 		onNode: func(x *invocation) error {
 			all, unconfirmed := []node.RemovedJob{}, 0
-			failed := changeJobs(x, func(_ string, job protocol.CID) error {
+			failed := changeJobs(x, "remove", func(_ string, job protocol.CID) error {
 				removed, err := route.RemoveJob.Call(x.ctx, x.node, job)
 				if errors.Is(err, node.ErrNotFinished) {
 					err = cause.Reword(err, fmt.Sprintf("job %s has not ended, so it cannot be removed", job))

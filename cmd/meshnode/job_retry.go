@@ -5,6 +5,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/cli/args/flagvalue"
 	"github.com/meshnode/meshnode/internal/cli/args/pathcheck"
 	"github.com/meshnode/meshnode/internal/cli/jobs/batch"
@@ -28,7 +29,7 @@ job's script. Scripts continue from their checkpoints, unless you replace a file
 meshnode job result "$(meshnode job retry --wait JOB fixed.sh)"
 meshnode job retry JOB --file config.yaml --timeout 2h`,
 		args: between(1, 2, "a job and optionally a script"),
-		onNode: onJob(func(x *invocation, job protocol.CID) error {
+		onNode: onJob(api.UseDepend, func(x *invocation, job protocol.CID) error {
 			o.Script = firstOr(x.args[1:], "")
 			if x.changed("resume") {
 				o.Spec.Resume = &resume
@@ -76,7 +77,7 @@ meshnode job shell JOB 0/16 -- sh -c 'sh -xc "$MESHNODE_COMMAND"'`,
 			}
 			return nil
 		},
-		onNode: onJob(func(x *invocation, job protocol.CID) (err error) {
+		onNode: onJob(api.UseDepend, func(x *invocation, job protocol.CID) (err error) {
 			if o.NodeDir, err = x.Path(); err != nil {
 				return err
 			}

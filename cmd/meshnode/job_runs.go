@@ -31,7 +31,7 @@ meshnode job logs nightly --task latest
 meshnode job result nightly --task 12 --files out`,
 		args: exactly(1, "one job"),
 		json: true,
-		onNode: onJob(func(x *invocation, job protocol.CID) error {
+		onNode: onJob(api.UseRead, func(x *invocation, job protocol.CID) error {
 			st, err := x.node.JobStatus(x.ctx, job)
 			if err != nil {
 				return err

@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/cli/args/flagvalue"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/jobs/result"
@@ -34,7 +35,7 @@ ended are final. For its history, use meshnode job explain.`,
 		example: "meshnode job status JOB\nmeshnode job status JOB --json | jq .workers",
 		args:    exactly(1, "one job"),
 		json:    true,
-		onNode: onJob(func(x *invocation, job protocol.CID) error {
+		onNode: onJob(api.UseRead, func(x *invocation, job protocol.CID) error {
 			st, err := x.jobStatus(job)
 			if err != nil || x.json {
 				return x.printJSON(st, err)
@@ -222,7 +223,7 @@ Hadoop Streaming, a program increments one by writing this line to standard erro
 		example: "meshnode job counters JOB\nmeshnode job counters JOB --json",
 		args:    exactly(1, "one job"),
 		json:    true,
-		onNode: onJob(func(x *invocation, job protocol.CID) error {
+		onNode: onJob(api.UseRead, func(x *invocation, job protocol.CID) error {
 			all, err := x.node.Counters(x.ctx, job)
 			if err != nil || x.json {
 				return x.printJSON(all, err)

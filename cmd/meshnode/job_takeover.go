@@ -31,7 +31,7 @@ is 1.`,
 		json:    true,
 		onNode: func(x *invocation) error {
 			taken := []route.SubmitReply{}
-			failed := changeJobs(x, func(text string, job protocol.CID) error {
+			failed := changeJobs(x, "", func(text string, job protocol.CID) error {
 				if err := route.TakeOver.Call(x.ctx, x.node, job); err != nil {
 					return explainTakeOver(x, text, job, err)
 				}

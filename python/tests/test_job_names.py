@@ -64,9 +64,13 @@ class TestJobNames(MeshTest):
         for verb in ("cancel", "rm"):
             refused = self.command("job", verb, "a & b")
             self.assertEqual(refused.returncode, 1)
-            self.assertIn('"box1/a & b"', refused.stderr)
+            self.assertIn("'box1/a & b'", refused.stderr)
         self.assertEqual(self.command("job", "rm", "box1/a & b").returncode, 0)
         self.assertEqual(self.run_on("box2", "results('a & b')"), ["['laptop']"])
+
+        [error] = self.run_on("box1", "try: meshnode.attach('a & b')\nexcept meshnode.UnknownJobError as e: print(e)")
+        self.assertIn("was removed", error)
+        self.assertIn("'laptop/a & b'", error)
 
     def test_untrusted_job(self) -> None:
         [job] = self.run_on(

@@ -76,7 +76,7 @@ func (p *Steps) resolveDependency(ctx context.Context, d sbatch.Dependency) (pro
 }
 
 func (p *Steps) findJob(ctx context.Context, name string) (api.JobStatus, error) {
-	job, err := p.Names.Job(ctx, name, api.UseRead)
+	job, err := p.Names.Job(ctx, name, api.UseDepend)
 	if err != nil {
 		return api.JobStatus{}, err
 	}

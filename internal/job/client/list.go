@@ -21,10 +21,15 @@ const maxListBytes = protocol.MaxMessage / 2
 
 // List returns the jobs in all regions that a query selects, newest first.
 func (c *Client) List(ctx context.Context, q jobquery.Query) (api.JobList, error) {
+	list, _, err := c.ListWithRemoved(ctx, q)
+	return list, err
+}
+
+// ListWithRemoved is like List, and also returns the removed jobs that it has passed over.
+func (c *Client) ListWithRemoved(ctx context.Context, q jobquery.Query) (list api.JobList, removed []api.JobStatus, err error) {
 	if err := c.local.AwaitResumed(ctx); err != nil {
-		return api.JobList{}, err
+		return api.JobList{}, nil, err
 	}
-	var list api.JobList
 	newest := c.lister.find(ctx, q, &list)
 	mayBeOpen := q.Filter.Phases == 0 || q.Filter.Phases&protocol.PhaseOpen != 0
 	wantsAllOpen := q.AllOpen || q.Limit == 0 // a list of all jobs has more only if it was cut
@@ -41,12 +46,14 @@ func (c *Client) List(ctx context.Context, q jobquery.Query) (api.JobList, error
 	for _, st := range newest.found.sorted() {
 		if st.Removal == nil {
 			list.Jobs = append(list.Jobs, statusOf(*st))
+		} else {
+			removed = append(removed, statusOf(*st))
 		}
 	}
 	list.Older = max(0, newest.total()-len(list.Jobs))
 	list.Offline = len(c.offline())
 	q.Apply(&list)
-	return list, nil
+	return list, removed, nil
 }
 
 // lister gathers pages of jobs from the nodes of all regions, and serves this node's pages. It keeps no

@@ -34,6 +34,9 @@ func TestRemovedJobsAreHidden(t *testing.T) {
 				t.Errorf("limit %d: got %d jobs and %d older ones, %v", limit, len(list.Jobs), older, err)
 			}
 		}
+		if _, hidden, err := clients[0].ListWithRemoved(t.Context(), jobquery.Query{}); err != nil || len(hidden) != removed {
+			t.Errorf("got %d removed jobs, %v; want %d", len(hidden), err, removed)
+		}
 		if _, err := clients[0].State(t.Context(), stale[0].Job); !errors.Is(err, api.ErrUnknownJob) {
 			t.Errorf("the state of a removed job: %v", err)
 		}

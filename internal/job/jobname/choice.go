@@ -107,7 +107,7 @@ func (s search) preferred(jobs []api.JobStatus) int {
 // isUsable checks an entry of the list against the job's manifest, if the job will expose the caller. The
 // other uses must also work for a job whose manifest is out of reach.
 func (s search) isUsable(st api.JobStatus) (bool, error) {
-	if !s.exposesCaller() {
+	if !s.exposesCaller {
 		return true, nil
 	}
 	m, err := s.Manifest(st)

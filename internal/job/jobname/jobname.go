@@ -1,6 +1,6 @@
 // Package jobname decides which job a user means by a name, by MEMBER/NAME or by an ID. Any member can
 // submit a job under any name, so the rule ranks the readings of a text by how hard they are to take over.
-// docs/reference/job-names.md states it for users.
+// The table rules says when a bare name may mean another member's job. docs/reference/job-names.md states it for users.
 //
 // The package keeps no state, and does no I/O of its own. It is safe for concurrent use.
 package jobname
@@ -52,6 +52,7 @@ func idPart(text string) string { return strings.TrimLeft(text, ".…") }
 type View struct {
 	Self    peer.ID
 	Jobs    []api.JobStatus // newest first; at least those that Filter selects
+	Removed []api.JobStatus // the removed jobs that Filter selects, which nodes list until they would have expired
 	Partial bool            // some live nodes have not listed all of those
 	Offline int             // members whose jobs may be missing
 	Members []api.Admission
@@ -67,6 +68,7 @@ type View struct {
 // search is one call of Resolve. Its methods return the zero job if their reading of the text matches none.
 type search struct {
 	View
+	rule
 	text  string
 	use   api.JobUse
 	named []api.JobStatus // all members' jobs whose name is the whole text
@@ -75,16 +77,19 @@ type search struct {
 // Resolve returns the job that text means. It fails with api.ErrUnknownJob, with api.ErrInput if the text is
 // ambiguous, and with api.ErrNoAccess if api.UseLoad finds only jobs of members that are not trusted.
 func Resolve(v View, text string, use api.JobUse) (api.ResolvedJob, error) {
-	if !slices.Contains([]api.JobUse{api.UseRead, api.UseEnd, api.UseLoad, api.UseEnter}, use) {
-		return fail(api.ErrInput, "the use of a job must be end, load, enter or empty, not %q", use)
+	r, isKnown := rules[use]
+	if !isKnown {
+		return fail(api.ErrInput, "the use of a job must be depend, end, load, enter or empty, not %q", use)
 	}
 	if text == "" {
 		return fail(api.ErrInput, "the job's name must not be empty")
 	}
 	v.Peers = sync.OnceValue(v.Peers)
-	s := search{View: v, text: text, use: use, named: withName(v.Jobs, text)}
+	s := search{View: v, rule: r, text: text, use: use, named: withName(v.Jobs, text)}
 
-	readings := []func() (api.ResolvedJob, error){s.wholeID, s.ownName, s.qualifiedName, s.partialID, s.othersName, s.shortPrefix}
+	readings := []func() (api.ResolvedJob, error){
+		s.wholeID, s.ownName, s.ownRemovedName, s.qualifiedName, s.partialID, s.othersName, s.shortPrefix,
+	}
 	for _, read := range readings {
 		found, err := read()
 		if err != nil {
@@ -107,10 +112,6 @@ func (s search) wholeID() (api.ResolvedJob, error) {
 		st = s.Jobs[at]
 	}
 	return s.byID([]api.JobStatus{st})
-}
-
-func (s search) ownName() (api.ResolvedJob, error) {
-	return s.pick(submittedBy(s.named, s.Self), s.named)
 }
 
 // qualifiedName reads the text as MEMBER/NAME. If there is such a member, no other member's job can match.
@@ -177,53 +178,12 @@ func (s search) partialID() (api.ResolvedJob, error) {
 	}))
 }
 
-func (s search) othersName() (api.ResolvedJob, error) {
-	jobs := filter(s.named, func(st api.JobStatus) bool { return st.Submitter != s.Self })
-	owners := submitters(jobs)
-	switch {
-	case len(jobs) == 0:
-		return api.ResolvedJob{}, nil
-	case s.use == api.UseEnter:
-		return fail(api.ErrUnknownJob, "this node has submitted no job named %q; "+
-			"for that of another member, use its ID, or MEMBER/%s outside OpenSSH", s.text, s.text)
-	case s.use == api.UseEnd && len(owners) > 1:
-		return fail(api.ErrInput, "%d other members have a job named %q; use %s", len(owners), s.text, s.spellings(owners, s.text))
-	case s.use == api.UseEnd && s.Partial:
-		return fail(api.ErrInput, "some nodes did not list all their jobs, and may have one of yours named %q; "+
-			"for the other member's job, use %s", s.text, s.spellings(owners, s.text))
-	case s.use == api.UseLoad:
-		jobs = s.trustedFirst(jobs)
-	}
-
-	found, err := s.pick(jobs, s.named)
-	found.Ambiguous = len(owners) > 1 || s.Partial // as for api.UseEnd above
-	if s.use == api.UseEnd {
-		found.Note = fmt.Sprintf("you have no job named %q; using %s, which %s submitted", s.text, found.Job, s.label(found.Submitter))
-	}
-	return found, err
-}
-
 // shortPrefix accepts any start of an ID, unless a match by chance would expose the caller.
 func (s search) shortPrefix() (api.ResolvedJob, error) {
-	if s.exposesCaller() {
+	if s.exposesCaller {
 		return api.ResolvedJob{}, nil
 	}
 	return s.byID(filter(s.Jobs, func(st api.JobStatus) bool { return strings.HasPrefix(st.Job.String(), s.text) }))
-}
-
-// exposesCaller reports whether the job will get the caller's traffic, or can run code in the caller.
-func (s search) exposesCaller() bool { return s.use == api.UseEnter || s.use == api.UseLoad }
-
-func (s search) checkTrust(found api.ResolvedJob) (api.ResolvedJob, error) {
-	if s.use != api.UseLoad {
-		return found, nil
-	}
-	found.Trusted = s.trusts(found.Submitter)
-	if found.Trusted || found.Explicit {
-		return found, nil
-	}
-	return fail(api.ErrNoAccess, "%q is a job of %s, and loading it would let that member run code in this program; "+
-		"if you trust it, use MEMBER/NAME or the ID %s", s.text, s.label(found.Submitter), found.Job)
 }
 
 func (s search) notFound() (api.ResolvedJob, error) {

@@ -61,11 +61,17 @@ func viewOf(jobs string) View {
 				m.Submitter = memberID("eve")
 			case "script":
 				m.Record = ""
+			case "partial":
+				v.Partial = true
 			case "lost":
 				m = nil
 			}
 		}
-		v.Jobs = append(v.Jobs, st)
+		if slices.Contains(words[2:], "removed") {
+			v.Removed = append(v.Removed, st)
+		} else {
+			v.Jobs = append(v.Jobs, st)
+		}
 		manifests[st.Job] = m
 	}
 	v.Manifest = func(st api.JobStatus) (*protocol.Manifest, error) {
@@ -78,7 +84,7 @@ func viewOf(jobs string) View {
 }
 
 func TestResolve(t *testing.T) {
-	uses := []api.JobUse{api.UseRead, api.UseEnd, api.UseLoad, api.UseEnter}
+	uses := []api.JobUse{api.UseRead, api.UseDepend, api.UseEnd, api.UseLoad, api.UseEnter}
 	failures := map[string]error{"unknown": api.ErrUnknownJob, "input": api.ErrInput, "untrusted": api.ErrNoAccess, "lost": api.ErrNotFound}
 	second := jobID(1).String()
 	eve := memberID("eve").String()
@@ -86,20 +92,33 @@ func TestResolve(t *testing.T) {
 	for _, c := range []struct{ about, jobs, text, want string }{
 		{"own before newer", "ada x, me x, me x", "x", "1"},
 		{"own ended before open", "ada x, me x ended", "x", "1"},
-		{"only entering prefers open", "me x ended, me x", "x", "0 0 0 1"},
-		{"one other member", "ada x, ada x", "x", "0 0 0 unknown"},
-		{"several other members", "bob x, ada x ended", "x", "0 input 0 unknown"},
+		{"only entering prefers open", "me x ended, me x", "x", "0 0 0 0 1"},
+		{"one other member", "ada x, ada x", "x", "0 0 0 0 unknown"},
+		{"several other members", "bob x, ada x ended", "x", "0 input input 0 unknown"},
 		{"no such name", "me x", "y", "unknown"},
 		{"empty", "me x", "", "input"},
+
+		{"own removed", "ada x, me x removed", "x", "unknown"},
+		{"own removed, qualified", "ada x, me x removed", "ada/x", "0"},
+		{"own removed, and an older one", "ada x, me x removed, me x", "x", "2"},
+		{"own removed, like a member's", "ada x, me ada/x removed", "ada/x", "unknown"},
+		{"own removed, like an ID", "me " + tail(second) + " removed, ada x", tail(second), "unknown"},
+		{"own removed, like a prefix", "me b removed, ada x", "b", "unknown"},
+		{"own removed script", "me x script removed, ada x", "x", "unknown unknown unknown 1 unknown"},
+		{"own removed, lost manifest", "me x lost removed, ada x", "x", "unknown"},
+		{"own removed of another name", "ada x, me y removed", "x", "0 0 0 0 unknown"},
+		{"another's removed", "bob x removed, ada x", "x", "1 1 1 1 unknown"},
+		{"partial list", "ada x partial", "x", "0 0 input 0 unknown"},
+		{"partial list, qualified", "ada x partial", "ada/x", "0"},
 
 		{"canceled update", "me x service ended, me x service", "x", "1"},
 		{"canceled schedule", "ada x cron ended, ada x cron", "ada/x", "1"},
 		{"repeated cancel", "me x service ended, ada x service", "x", "0"},
-		{"versions of one member", "ada x service ended, bob x service, ada x service", "x", "2 input 2 unknown"},
-		{"script after service", "me x ended, me x service", "x", "0 0 0 1"},
+		{"versions of one member", "ada x service ended, bob x service, ada x service", "x", "2 input input 2 unknown"},
+		{"script after service", "me x ended, me x service", "x", "0 0 0 0 1"},
 
-		{"taken over", "bob x heir, gone x service", "gone/x", "0 0 1 0"},
-		{"taken over long ago", "bob x service, bob x heir ended, bob x heir", "gone/x", "2 2 unknown 2"},
+		{"taken over", "bob x heir, gone x service", "gone/x", "0 0 0 1 0"},
+		{"taken over long ago", "bob x service, bob x heir ended, bob x heir", "gone/x", "2 2 2 unknown 2"},
 		{"canceled takeover", "bob x heir ended, gone x service", "gone/x", "1"},
 		{"an admin's unrelated service", "bob x service, gone x service ended", "gone/x", "1"},
 		{"takeover by no admin", "ada x heir, bob x heir forged, gone x service", "gone/x", "2"},
@@ -108,14 +127,14 @@ func TestResolve(t *testing.T) {
 		{"qualified", "me x, bob x, ada x", "ada/x", "2"},
 		{"qualified with self", "ada x, me x", "me/x", "1"},
 		{"own name with a slash", "ada x, me ada/x", "ada/x", "1"},
-		{"another's name with a slash", "ada ./run.sh", "./run.sh", "0 0 0 unknown"},
-		{"absolute path", "ada /bin/x", "/bin/x", "0 0 0 unknown"},
+		{"another's name with a slash", "ada ./run.sh", "./run.sh", "0 0 0 0 unknown"},
+		{"absolute path", "ada /bin/x", "/bin/x", "0 0 0 0 unknown"},
 		{"qualified with a slash", "ada runs/1", "ada/runs/1", "0"},
 		{"named after its submitter", "eve ada/x, ada ada/x", "ada/x", "1"},
 		{"job poses as a member", "bob ada/x, ada x", "ada/x", "1"},
 		{"job poses as an idle member", "bob ada/x", "ada/x", "unknown"},
 		{"job poses as an unnamed member", "bob far/x, unnamed x", "far/x", "unknown"},
-		{"member poses as a job", "eve x, ada eve/x", "eve/x", "0 0 untrusted 0"},
+		{"member poses as a job", "eve x, ada eve/x", "eve/x", "0 0 0 untrusted 0"},
 		{"member's ID", "ada " + eve + "/x, eve x", eve + "/x", "1"},
 		{"duplicate members", "pc1 x", "pc/x", "input"},
 		{"end of a member's ID", "pc1 x, pc2 x", tail(memberID("pc2").String()) + "/x", "1"},
@@ -127,20 +146,20 @@ func TestResolve(t *testing.T) {
 		{"end of an ID", "ada " + tail(second) + ", me x", tail(second), "1"},
 		{"shortened ID", "me x, ada x", "…" + tail(second), "1"},
 		{"own name like an ID", "me " + tail(second) + ", ada x", tail(second), "0"},
-		{"ID like a name", "me x, ada y forged", tail(second), "1 1 untrusted 1"},
-		{"short prefix", "ada x", "b", "0 0 unknown unknown"},
-		{"ambiguous prefix", "ada x, me y", "b", "input input unknown unknown"},
-		{"name before short prefix", "me x, ada b", "b", "1 1 1 unknown"},
+		{"ID like a name", "me x, ada y forged", tail(second), "1 1 1 untrusted 1"},
+		{"short prefix", "ada x", "b", "0 0 0 unknown unknown"},
+		{"ambiguous prefix", "ada x, me y", "b", "input input input unknown unknown"},
+		{"name before short prefix", "me x, ada b", "b", "1 1 1 1 unknown"},
 
-		{"submit only", "eve x", "x", "0 0 untrusted unknown"},
+		{"submit only", "eve x", "x", "0 0 0 untrusted unknown"},
 		{"submit only, qualified", "eve x", "eve/x", "0"},
-		{"submit only and newer", "eve x, nas x", "x", "0 input 1 unknown"},
-		{"removed submitter", "gone x", "x", "0 0 untrusted unknown"},
-		{"unknown submitter", "stranger x", "x", "0 0 untrusted unknown"},
-		{"forged entry", "me x forged, me x", "x", "0 0 1 1"},
-		{"newer script", "me x script, ada x", "x", "0 0 1 0"},
-		{"only a script", "me x script", "x", "0 0 input 0"},
-		{"lost manifest", "me x lost, ada x", "x", "0 0 lost lost"},
+		{"submit only and newer", "eve x, nas x", "x", "0 input input 1 unknown"},
+		{"removed submitter", "gone x", "x", "0 0 0 untrusted unknown"},
+		{"unknown submitter", "stranger x", "x", "0 0 0 untrusted unknown"},
+		{"forged entry", "me x forged, me x", "x", "0 0 0 1 1"},
+		{"newer script", "me x script, ada x", "x", "0 0 0 1 0"},
+		{"only a script", "me x script", "x", "0 0 0 input 0"},
+		{"lost manifest", "me x lost, ada x", "x", "0 0 0 lost lost"},
 	} {
 		wants := strings.Fields(c.want)
 		if len(wants) == 1 {
@@ -174,8 +193,10 @@ func TestMessages(t *testing.T) {
 		{"me x cron ended, me x cron", api.UseEnd, `2 jobs are named "x"; using the newest that has not ended, ID`},
 		{"ada x", api.UseEnd, `you have no job named "x"; using ID, which ada submitted`},
 		{"ada x, ada x", api.UseEnd, `you have no job named "x"; using ID, which ada submitted`},
-		{"ada x, pc1 x", api.UseEnd, `2 other members have a job named "x"; use "ada/x" or "` + memberID("pc1").String() + `/x"`},
-		{"me x", "lode", `the use of a job must be end, load, enter or empty, not "lode"`},
+		{"ada x, pc1 x", api.UseEnd, `2 other members have a job named "x"; name one as MEMBER/NAME: ada/x or ` + memberID("pc1").String() + `/x`},
+		{"ada x, me x removed", api.UseEnd, `your job named "x" was removed; for another member's job, use ada/x`},
+		{"me x removed", api.UseRead, `your job named "x" was removed`},
+		{"me x", "lode", `the use of a job must be depend, end, load, enter or empty, not "lode"`},
 	} {
 		found, err := Resolve(viewOf(c.jobs), "x", c.use)
 		got := found.Note
@@ -195,12 +216,14 @@ func TestMisspelledMemberIsNamed(t *testing.T) {
 	}
 }
 
-func TestPartialListEndsNoJobOfAnotherMember(t *testing.T) {
-	v := viewOf("ada x")
-	v.Partial = true
-	for text, want := range map[string]error{"x": api.ErrInput, "ada/x": nil} {
-		if _, err := Resolve(v, text, api.UseEnd); !errors.Is(err, want) {
-			t.Errorf("%s: got %v, want %v", text, err, want)
+func TestIsOthersByBareName(t *testing.T) {
+	v := viewOf("ada x, me y, ada ada/z")
+	for text, want := range map[string]bool{
+		"x": true, "y": false, "ada/x": false, "ada/z": false, jobID(0).String(): false, tail(jobID(0).String()): false,
+	} {
+		found, err := Resolve(v, text, api.UseEnd)
+		if got := IsOthersByBareName(found, text, v.Self); err != nil || got != want {
+			t.Errorf("%s: got %v, %v; want %v", text, got, err, want)
 		}
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/base/shellword"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -97,7 +98,7 @@ func (v View) label(id peer.ID) string {
 func (v View) spellings(members []peer.ID, name string) string {
 	var all []string
 	for _, id := range members[:min(len(members), maxSpellings)] {
-		all = append(all, strconv.Quote(v.label(id)+"/"+name))
+		all = append(all, shellword.Quote(v.label(id)+"/"+name))
 	}
 	return strings.Join(all, " or ")
 }

@@ -42,7 +42,7 @@ def resolve(text: str) -> Found:
         if e.code == api.NO_ROUTE:
             return _resolve_on_old_node(text)
         if e.code == "unknown_job" and "/" not in text:
-            raise _unknown(text) from None
+            raise _unknown(text, reason=str(e)) from None
         if e.code in ("unknown_job", "not_found"):
             raise UnknownJobError(f"{e}: meshnode job ls lists all jobs") from None
         if e.code in ("bad_input", "no_access"):
@@ -97,8 +97,10 @@ def _has_trusted_role(member: str) -> bool:
     return not _TRUSTED_ROLES.isdisjoint(roles.get(member) or ())
 
 
-def _unknown(text: str) -> UnknownJobError:
+def _unknown(text: str, reason: str = "") -> UnknownJobError:
     names = {job["name"] for job in api.call(f"/v1/jobs?limit={_SUGGESTED_AMONG}") if job.get("items")}
+    if reason and text in names:  # the node has refused another member's job, and says how to name it
+        return UnknownJobError(reason)
     close = "".join(f"did you mean {name!r}? " for name in difflib.get_close_matches(text, names, 1))
     offline = any(peer["state"] in ("suspect", "dead") for peer in api.call("/v1/peers"))
     where = " on the nodes that are online" if offline else ""

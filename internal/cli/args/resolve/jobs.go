@@ -15,24 +15,34 @@ import (
 	"github.com/meshnode/meshnode/protocol"
 )
 
-// Job asks the node which job text means, and prints any note on its choice to stderr. On a node of an earlier
-// release, only api.UseRead and api.UseEnd work, because the other uses need manifests.
+// Job is like FindJob, but returns only the job's ID.
 func Job(ctx context.Context, c *localapi.Client, text string, use api.JobUse, stderr io.Writer) (protocol.CID, error) {
+	found, err := FindJob(ctx, c, text, use, stderr)
+	return found.Job, err
+}
+
+// FindJob asks the node which job text means, and prints any note on its choice to stderr. On a node that does not
+// resolve names, api.UseLoad and api.UseEnter fail, because they need manifests.
+func FindJob(ctx context.Context, c *localapi.Client, text string, use api.JobUse, stderr io.Writer) (api.ResolvedJob, error) {
 	if job, err := protocol.ParseCID(text); err == nil {
-		return job, nil
+		return api.ResolvedJob{Job: job, Explicit: true}, nil
 	}
 	found, err := route.ResolveJob.Call(ctx, c, route.JobName{Job: text, Use: string(use)})
+	if use == api.UseDepend && errors.Is(err, api.ErrInput) {
+		// A node of an earlier release may not know this use. api.UseEnd refuses every name that it would.
+		found, err = route.ResolveJob.Call(ctx, c, route.JobName{Job: text, Use: string(api.UseEnd)})
+	}
 	needsManifests := use == api.UseLoad || use == api.UseEnter
 	if errors.Is(err, route.ErrOldNode) && !needsManifests {
 		found, err = jobOnOldNode(ctx, c, text, use)
 	}
 	if err != nil {
-		return "", err
+		return api.ResolvedJob{}, err
 	}
 	if found.Note != "" {
 		fmt.Fprintln(stderr, "meshnode: "+found.Note)
 	}
-	return found.Job, nil
+	return found, nil
 }
 
 // jobOnOldNode applies the node's rule here, to the lists of a node that does not serve it.

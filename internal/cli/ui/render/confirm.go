@@ -8,10 +8,15 @@ import (
 	"strings"
 )
 
+// CanConfirm reports whether a user at a terminal would see a question, and could answer it.
+func CanConfirm(stdin io.Reader, stderr io.Writer) bool {
+	return IsTerminal(stdin) && IsTerminal(stderr)
+}
+
 // Confirm asks a question on the terminal, and reports whether the user agrees before ctx is done. Without a
 // terminal, it asks nothing and returns false.
 func Confirm(ctx context.Context, stdin io.Reader, stderr io.Writer, question string) bool {
-	if !IsTerminal(stdin) || !IsTerminal(stderr) {
+	if !CanConfirm(stdin, stderr) {
 		return false
 	}
 

@@ -72,11 +72,12 @@ func (f *Finder) ResolveFor(ctx context.Context, text string, use api.JobUse) (a
 	isWholeID := err == nil
 	switch {
 	case !isWholeID:
-		list, err := f.Jobs.List(ctx, jobquery.Query{Filter: jobname.Filter(text, use)})
+		list, removed, err := f.Jobs.ListWithRemoved(ctx, jobquery.Query{Filter: jobname.Filter(text, use)})
 		if err != nil {
 			return api.ResolvedJob{}, err
 		}
 		view.Jobs = list.Jobs
+		view.Removed = removed
 		view.Offline = list.Offline
 		view.Partial = list.Silent+list.SilentRegions > 0 || list.Cut
 	case use == api.UseLoad: // the status says which nodes have the manifest

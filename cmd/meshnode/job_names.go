@@ -1,0 +1,93 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"os"
+
+	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/cli/args/resolve"
+	"github.com/meshnode/meshnode/internal/cli/clierr"
+	"github.com/meshnode/meshnode/internal/cli/jobs/submit"
+	"github.com/meshnode/meshnode/internal/cli/ui/advice"
+	"github.com/meshnode/meshnode/internal/cli/ui/render"
+	"github.com/meshnode/meshnode/internal/job/jobname"
+	"github.com/meshnode/meshnode/protocol"
+)
+
+// jobAction is what a command does with its job.
+type jobAction func(*invocation, protocol.CID) error
+
+// onJob resolves the first argument of a command to a job.
+func onJob(use api.JobUse, run jobAction) func(*invocation) error {
+	return func(x *invocation) error {
+		found, err := x.findJob(x.args[0], use)
+		if err != nil {
+			return err
+		}
+		return run(x, found.Job)
+	}
+}
+
+// reportOnJob is like onJob for a command that reads a job, and may show its failure.
+func reportOnJob(report jobAction) func(*invocation) error {
+	return onJob(api.UseRead, withEndReport(report))
+}
+
+// withEndReport adds what may explain a job's failure to a report.
+func withEndReport(report jobAction) jobAction {
+	return func(x *invocation, job protocol.CID) error {
+		err := report(x, job)
+		if err == nil && x.json {
+			return nil
+		}
+		return submit.EndReport(x.ctx, x.node, job, err, x.stderr)
+	}
+}
+
+// changeJobs calls do to cancel, remove or take over the job of each argument. It returns the last error and prints
+// the others. Verb names the change for confirmOthersJob, and is empty if the change destroys nothing.
+func changeJobs(x *invocation, verb string, do func(text string, job protocol.CID) error) (failed error) {
+	for _, text := range x.args {
+		found, err := x.findJob(text, api.UseEnd)
+		if err == nil && verb != "" {
+			err = x.confirmOthersJob(verb, text, found)
+		}
+		if err == nil {
+			err = do(text, found.Job)
+		}
+		if x.ctx.Err() != nil {
+			return context.Cause(x.ctx)
+		} else if err != nil {
+			advice.PrintError(os.Stderr, x.Home, failed)
+			failed = err
+		}
+	}
+	return failed
+}
+
+// confirmOthersJob fails if a bare name has led to another member's job, and the user at a terminal does not agree.
+// Without a terminal it asks nothing, because a user's second machine is another member, and its scripts must work.
+func (x *invocation) confirmOthersJob(verb, text string, found api.ResolvedJob) error {
+	if !render.CanConfirm(x.in, os.Stderr) {
+		return nil
+	}
+	self, err := x.node.Status(x.ctx)
+	if err != nil || !jobname.IsOthersByBareName(found, text, self.ID) {
+		return err
+	}
+	if render.Confirm(x.ctx, x.in, os.Stderr, fmt.Sprintf("%s another member's job %q?", verb, text)) {
+		return nil
+	}
+	return clierr.WithHint(fmt.Errorf("did not %s another member's job %q", verb, text),
+		"to do so without a question, name it as MEMBER/NAME, or by its ID")
+}
+
+// findJob resolves a job's name or ID.
+func (x *invocation) findJob(text string, use api.JobUse) (api.ResolvedJob, error) {
+	found, err := resolve.FindJob(x.ctx, x.node, text, use, os.Stderr)
+	if err != nil {
+		return api.ResolvedJob{}, clierr.WithHint(err, "list the jobs with: "+x.Command()+" job ls")
+	}
+	return found, nil
+}
