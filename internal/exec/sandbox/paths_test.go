@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/meshnode/meshnode/internal/base/shellword"
 	"github.com/meshnode/meshnode/internal/exec/sandbox/pathset"
 	"github.com/meshnode/meshnode/internal/exec/sandbox/rootfs"
 	"github.com/meshnode/meshnode/internal/exec/sandbox/toolchain"
@@ -193,7 +194,7 @@ func TestClosedProgramsAreNotReplaced(t *testing.T) {
 	}
 	for _, program := range pathset.Below(root, "opt/me/it's/own", "all/shared") {
 		cmd := &exec.Cmd{Path: "/bin/sh", Args: []string{"sh", "-c", filepath.Base(program)}, Env: []string{"PATH=" + s.policy.Path}}
-		if out, err := cmd.CombinedOutput(); err == nil || !strings.HasSuffix(string(out), "--sandbox-read "+program+"\n") {
+		if out, err := cmd.CombinedOutput(); err == nil || !strings.HasSuffix(string(out), "--sandbox-read "+shellword.Quote(program)+"\n") {
 			t.Errorf("%s: %v, printed %q", program, err, out)
 		}
 	}

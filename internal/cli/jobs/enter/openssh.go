@@ -7,7 +7,6 @@ import (
 	"io"
 	"regexp"
 	"strings"
-	"unicode"
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
@@ -35,10 +34,12 @@ func OpenSSHConfig(program, dir string) (string, error) {
 	var words []any
 	for _, path := range []string{program, dir} {
 		// OpenSSH and the shell disagree about backslashes in quotes.
-		if strings.ContainsFunc(path, unicode.IsControl) || strings.Contains(path, `\`) {
+		quoted := render.ShellQuote(path)
+		hasEscapes := strings.HasPrefix(quoted, "$'")
+		if hasEscapes || strings.Contains(path, `\`) {
 			return "", fmt.Errorf("%q has a control character or a backslash, which OpenSSH's configuration cannot hold; rename it", path)
 		}
-		words = append(words, strings.ReplaceAll(render.ShellQuote(path), "%", "%%"))
+		words = append(words, strings.ReplaceAll(quoted, "%", "%%"))
 	}
 	return fmt.Sprintf(openSSHConfig, words...), nil
 }
