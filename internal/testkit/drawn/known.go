@@ -15,14 +15,16 @@ import (
 //	== NAME
 //	# What goes wrong.
 //	matches RULE TRAIT TRAIT|TRAIT
+//	says TEXT
 //	STORY
 //
-// It covers the failures of that rule which have all the traits, or one of those that | separates. The story shows
-// it, so that the entry cannot outlive the fault.
+// It covers the failures of that rule which have all the traits, or one of those that | separates, and whose detail
+// has the text, if there is such a line. The story shows it, so that the entry cannot outlive the fault.
 type knownFailure struct {
 	name   string
 	rule   model.Rule
 	traits [][]string
+	text   string
 	story  story.Story
 }
 
@@ -32,7 +34,7 @@ func (k knownFailure) matches(f model.Failure) bool {
 			return false
 		}
 	}
-	return f.Rule == k.rule
+	return f.Rule == k.rule && strings.Contains(f.Detail, k.text)
 }
 
 type knownFailures []knownFailure
@@ -72,6 +74,9 @@ func parseEntry(body string) (k knownFailure, err error) {
 	k.rule = model.Rule(fields[0])
 	for _, field := range fields[1:] {
 		k.traits = append(k.traits, strings.Split(field, "|"))
+	}
+	if said, ok := strings.CutPrefix(text, "says "); ok {
+		k.text, text, _ = strings.Cut(said, "\n")
 	}
 	k.story, err = story.Parse(text)
 	return k, err

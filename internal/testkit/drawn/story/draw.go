@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strconv"
 	"time"
+
+	"github.com/meshnode/meshnode/internal/testkit/drawn/program"
 )
 
 // Files are the names that programs and users touch. A project begins with the first two.
@@ -31,6 +33,39 @@ var sizes = map[Driver]size{
 		idle:   []time.Duration{time.Second, 2 * time.Second},
 	},
 }
+
+// topics are groups of features that bear on one question. A seed favors one group, or none. It enables topicShare of
+// those features, and fewer of the others.
+var topics = [][]Word{
+	nil,
+	// Which version of a file counts?
+	slices.Concat(
+		[]Word{Project, File, Return, After, Wait, Each, Again, Retry, Fixed, Replace, Edit, Delete, Rename, Fetch},
+		stepWords(program.Read, program.Write, program.Append, program.Remove, program.Exit),
+	),
+	// What does a later run get of an earlier one?
+	slices.Concat(
+		[]Word{Project, Return, OwnCheckpoint, Array, Tries, Again, Retry, Fixed, Replace, Resume, Fetch},
+		stepWords(program.Read, program.Append, program.Checkpoint, program.Exit),
+	),
+	// What does an interrupted run leave?
+	slices.Concat(
+		[]Word{Return, OwnCheckpoint, Preemptible, Crowd, Cancel, Watch, Kill, Stop, Pause},
+		stepWords(program.Read, program.Write, program.Append, program.Checkpoint, program.Sleep),
+	),
+	// When and where does a task run, and what does its failure mean?
+	slices.Concat(
+		[]Word{Slots, Call, Copies, Array, Priority, Tries, Break},
+		stepWords(program.Sleep, program.Flaky),
+	),
+	// What happens while members come and go?
+	slices.Concat(
+		[]Word{Guest, Laptop, Far, Service, ProjectAll, On, Watch, Stop, Kill, Cut, Join, Drain},
+		stepWords(program.Print, program.Sleep),
+	),
+}
+
+const topicShare = 0.8
 
 // generator draws one story. It knows what it has drawn, but not what comes of it.
 type generator struct {
@@ -66,10 +101,13 @@ func Draw(d Driver, seed uint64) Story {
 }
 
 func (g *generator) enable(features []Word) {
-	density := pick(g, []float64{0.25, 0.5, 0.5, 0.75})
+	topic := pick(g, topics)
+	density := pick(g, []float64{0.05, 0.15, 0.15, 0.5})
+	if topic == nil {
+		density = 0.6
+	}
 	for _, feature := range features {
-		isBasic := feature == Script || slices.Contains(steps, feature) || slices.Contains(retryOptions, feature)
-		if g.chance(density) || isBasic && g.chance(0.6) {
+		if feature == Script || g.chance(density) || slices.Contains(topic, feature) && g.chance(topicShare) {
 			g.enabled = append(g.enabled, feature)
 		}
 	}
@@ -135,13 +173,10 @@ func (g *generator) drawNode(i int) Op {
 	return op
 }
 
-// drawOp draws the next operation. The later choices take over if the seed has enabled nothing for an earlier one.
+// drawOp draws the next operation. A choice fails if the seed has enabled nothing for it, but a job never does.
 func (g *generator) drawOp() {
-	choices := []func() bool{g.drawFault, g.drawRecovery, g.drawSequel, g.drawAction, g.drawAction, g.drawAction, g.drawJob, g.drawJob}
-	for _, choice := range choices[g.rand.IntN(len(choices)):] {
-		if choice() {
-			return
-		}
+	choices := []func() bool{g.drawFault, g.drawRecovery, g.drawSequel, g.drawAction, g.drawAction, g.drawJob}
+	for !pick(g, choices)() {
 	}
 }
 

@@ -14,7 +14,7 @@ const (
 )
 
 // optionShares says how often a job has an enabled option, where that is not a third of the time.
-var optionShares = map[Word]float64{Project: 0.6, ProjectAll: 0.5, File: 0.5, After: 0.5, Wait: 0.25, Ranks: 0.2, Copies: 0.2}
+var optionShares = map[Word]float64{Project: 0.6, ProjectAll: 0.5, File: 0.5, After: 0.5, Wait: 0.25, Ranks: 0.2, Preemptible: 0.5, Return: 0.5, Tries: 0.5}
 
 func (g *generator) drawJob() bool {
 	kind, ok := g.pickEnabled(slices.Concat(jobKinds, []Word{Script, Script, Script, Call}))
@@ -43,7 +43,7 @@ func (g *generator) addJob(op, first Op) {
 	first.Target = op.Target
 	g.jobs = append(g.jobs, first)
 
-	if g.chance(0.4) {
+	if g.chance(0.5) {
 		g.add(Op{Verb: Await, Target: op.Target})
 		g.maybeIdle(0.6)
 	}
