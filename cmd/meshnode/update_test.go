@@ -22,7 +22,8 @@ const (
 	earlier    = "c9c2f13"
 	wholeFiles = "cabddc15" // the last release that neither spread files nor started attached jobs early
 	plainJobs  = "38942461" // the last release without images, ranks, schedules and services
-	latest     = "78c05abf"
+	noEvents   = "78c05abf" // the last release without events, portable nodes and preemption
+	latest     = "ae114bf3"
 )
 
 // releaseBuilds maps a commit to a func() (string, error) that builds it once for all tests.
@@ -97,12 +98,12 @@ func TestMeshIsUpdated(t *testing.T) {
 	t.Parallel()
 	t.Run(format1, updateDuringJob)
 	t.Run(earlier, func(t *testing.T) { updateDuringWrites(t, earlier) })
-	for _, release := range []string{wholeFiles, plainJobs, latest} {
+	for _, release := range []string{wholeFiles, plainJobs, noEvents, latest} {
 		t.Run(release+"/writes", func(t *testing.T) { updateDuringWrites(t, release) })
 		t.Run(release+"/jobs", func(t *testing.T) { updateBetweenJobs(t, release) })
 		t.Run(release+"/large files", func(t *testing.T) { updateWithLargeFiles(t, release) })
 	}
-	t.Run(latest+"/laptops", func(t *testing.T) { updateWithLaptops(t, latest) })
+	t.Run(noEvents+"/laptops", func(t *testing.T) { updateWithLaptops(t, noEvents) })
 }
 
 // updateWithLargeFiles spreads a file as soon as all nodes support that. Its segments outlast the

@@ -58,6 +58,7 @@ stop() {
 archive() {
 	stop desk
 	rm -rf desk/tmp desk/tasks desk/store/ballast # the ballast is 4 MiB of reserved space
+	rm -f desk/process.json # it names the host and the binary
 	mv desk node
 	tar --sort=name --owner=0 --group=0 --numeric-owner -cf - node "${@:2}" | gzip -9n >"$here/$1.tar.gz"
 	rm -rf node laptop
