@@ -142,8 +142,8 @@ class Executor(concurrent.futures.Executor):
             numbers = [future.result() for future in futures]
 
     A function's exception is raised by result, with the worker's traceback as its cause. A call is
-    rerun if its worker dies, and raises WorkerDiedError after the third death. It can be canceled
-    only until it has been sent, shortly before a worker is free.
+    rerun if its worker dies, and raises WorkerDiedError after the third crash or the fifth lost
+    node. It can be canceled only until it has been sent, shortly before a worker is free.
 
     An argument that is a future, or a list, tuple or dict of them, is replaced by its result. The
     call waits for that without occupying a worker, and fails with the future's exception. It

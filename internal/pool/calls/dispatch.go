@@ -19,8 +19,6 @@ const (
 	pipelineTime = 5 * time.Millisecond
 	// pipelineBytes limits the size of the calls that are pipelined to a worker.
 	pipelineBytes = 1 << 20
-	// maxDeaths is the number of workers that may die while running a call before it fails.
-	maxDeaths = 3
 	// maxFailures is the number of workers that may fail to start on a node before the session
 	// stops using the node.
 	maxFailures = 2
@@ -49,15 +47,7 @@ type nodeFailures struct {
 
 // dispatch assigns queued calls to workers, and starts more workers if calls remain.
 func (s *Session) dispatch() {
-	now := time.Now()
-	for c := s.queue.peek(); c != nil; c = s.queue.peek() {
-		w := s.leastLoaded(now, c)
-		if w == nil {
-			break
-		}
-		s.queue.pop()
-		s.assign(now, w, c)
-	}
+	s.assignQueued(time.Now())
 	if s.queue.bytes <= s.maxQueued {
 		s.change.Broadcast()
 	}
@@ -73,11 +63,33 @@ func (s *Session) dispatch() {
 	s.urge(waiting - soon)
 }
 
+// assignQueued assigns calls in their order until no worker accepts the next one. An isolated call may
+// wait although workers are idle, so the others pass it.
+func (s *Session) assignQueued(now time.Time) {
+	var passed []*call
+	for c := s.queue.peek(); c != nil; c = s.queue.peek() {
+		w := s.leastLoaded(now, c)
+		if w == nil && !c.isolated() {
+			break
+		}
+		s.queue.pop()
+		if w == nil {
+			passed = append(passed, c)
+		} else {
+			s.assign(now, w, c)
+		}
+	}
+	s.queue.pushFront(passed)
+}
+
 // leastLoaded returns the least loaded worker that accepts c, or nil.
 func (s *Session) leastLoaded(now time.Time, c *call) *worker {
 	var best *worker
 	for _, w := range s.workers {
-		if w.accepts(now, c) && (best == nil || len(w.assigned) < len(best.assigned)) {
+		if !w.accepts(now, c) || s.mustAvoid(c, w) {
+			continue
+		}
+		if best == nil || len(w.assigned) < len(best.assigned) {
 			best = w
 		}
 	}

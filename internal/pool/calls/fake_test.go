@@ -29,7 +29,7 @@ type fakeMesh struct {
 	busy    bool
 }
 
-// fakeHost is a Host with one slot.
+// fakeHost is a Host with one slot, unless a test calls setSlots.
 type fakeHost struct {
 	id      peer.ID
 	slots   chan struct{} // holds one token per free slot
@@ -66,7 +66,7 @@ func (m *fakeMesh) Places() ([]Node, error) {
 	for _, h := range m.hosts {
 		h.mu.Lock()
 		if !h.gone {
-			out = append(out, Node{ID: h.id, Name: string(h.id), Slots: 1, Paused: h.paused})
+			out = append(out, Node{ID: h.id, Name: string(h.id), Slots: cap(h.slots), Paused: h.paused})
 		}
 		h.mu.Unlock()
 	}

@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// TestPausesLoseNoCall interrupts a long call more often than a crash may, on the only node.
+// TestPausesLoseNoCall interrupts a long call more often than lost nodes may, on the only node.
 func TestPausesLoseNoCall(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var running atomic.Int32
@@ -21,7 +21,7 @@ func TestPausesLoseNoCall(t *testing.T) {
 		})
 		s, h := open(t, m, Options{Once: true})
 		callAll(t, s, 2)
-		for range maxDeaths + 1 {
+		for range maxLostNodes + 1 {
 			time.Sleep(time.Minute)
 			m.setPaused(0, true)
 			time.Sleep(pauseGrace + time.Second)

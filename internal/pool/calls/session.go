@@ -69,7 +69,7 @@ type Options struct {
 // event, and eventually the session.
 type Listener interface {
 	Replied(call uint64, reply []byte)
-	// GaveUp reports that a call failed because too many workers died while running it.
+	// GaveUp reports that a call failed because too many workers crashed, or nodes were lost, with it.
 	GaveUp(call uint64, why Loss)
 	// Messaged delivers a worker's message. A session numbers its workers from 1.
 	Messaged(program uint64, body []byte)
@@ -133,7 +133,8 @@ type call struct {
 	body    []byte
 	workers []*worker // the workers that it is assigned to
 	since   time.Time // when it was last assigned
-	deaths  int       // workers that died while running it
+	deaths  int       // workers that crashed while running it
+	outages []outage  // at most maxLostNodes
 	done    bool      // answered or canceled
 }
 

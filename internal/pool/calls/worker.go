@@ -221,30 +221,37 @@ func (s *Session) returned(w *worker, body []byte) error {
 
 // workerExited handles a worker that has exited or failed to start, and reassigns its calls.
 func (s *Session) workerExited(w *worker, why error) {
-	loss, crashed := Loss{Node: w.place.Name, Text: why.Error()}, true
+	loss := Loss{Node: w.place.Name, Text: why.Error()}
+	cause := exitCrashed
+	if errors.Is(why, errStream) {
+		cause = exitNodeLost
+	}
 	var ended *EndedError
 	if errors.As(why, &ended) {
 		loss.Log, loss.Status = ended.Log, &ended.Status
-		crashed = ended.Status != 0 || w.replies == 0 // a clean exit after replies is a planned restart
-		if s.declines(why) {
-			crashed = false
+		restarts := ended.Status == 0 && w.replies > 0
+		if restarts || s.declines(why) {
+			cause = exitPlanned
 		}
 	}
 	s.mu.Lock()
 	if ended != nil && ended.Preempted {
 		// A worker is preempted for memory only if the next one can reserve more, so this ends.
-		crashed, w.retired, s.memory = false, true, max(s.memory, ended.Memory)
+		s.memory = max(s.memory, ended.Memory)
+		cause = exitPlanned
+		w.retired = true
 		loss.Preempted = true
 	}
 	tell := w.started && !s.over
 	if w.evicted && ended == nil {
-		loss.Text, crashed = "its node was paused", false
+		loss.Text = "its node was paused"
+		cause = exitPlanned
 	}
 	s.mu.Unlock()
 	if tell {
 		s.listener.Left(w.id, loss)
 	}
-	for _, c := range s.requeueCalls(w, why, crashed) {
+	for _, c := range s.requeueCalls(w, why, cause) {
 		s.listener.GaveUp(c.id, loss)
 		s.mu.Lock()
 		s.remove(c)
@@ -257,9 +264,9 @@ func (s *Session) workerExited(w *worker, why error) {
 	}
 }
 
-// requeueCalls requeues the calls of a worker that has exited. It returns the call that has now failed
-// permanently, if any.
-func (s *Session) requeueCalls(w *worker, why error, crashed bool) (given []*call) {
+// requeueCalls requeues the calls of a worker that has exited. It returns the calls that have now
+// failed permanently.
+func (s *Session) requeueCalls(w *worker, why error, cause exitCause) (given []*call) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.workers = slices.DeleteFunc(s.workers, func(x *worker) bool { return x == w })
@@ -272,12 +279,9 @@ func (s *Session) requeueCalls(w *worker, why error, crashed bool) (given []*cal
 	for _, c := range w.assigned {
 		c.workers = slices.DeleteFunc(c.workers, func(x *worker) bool { return x == w })
 	}
-	if c := s.blamedFor(w, why); crashed && c != nil && !c.done {
-		c.deaths++
-		if c.deaths >= maxDeaths || s.o.Now {
-			c.done = true
-			given = append(given, c)
-		}
+	given = s.blame(w, why, cause)
+	for _, c := range given {
+		c.done = true
 	}
 	s.queue.pushFront(w.assigned)
 	s.dispatch()
@@ -285,20 +289,6 @@ func (s *Session) requeueCalls(w *worker, why error, crashed bool) (given []*cal
 		s.startWorkers(1)
 	}
 	return given
-}
-
-// blamedFor returns the call that a worker's crash counts against, or nil. If the worker was still
-// preparing itself, that is the call that it would have got, so that workers do not restart forever.
-func (s *Session) blamedFor(w *worker, why error) *call {
-	switch {
-	case len(w.assigned) == 0:
-		return nil
-	case !s.preparing(w):
-		return w.assigned[0]
-	case errors.As(why, new(*EndedError)):
-		return s.queue.peek()
-	}
-	return nil // its node was lost
 }
 
 // statusUnavailable is EX_UNAVAILABLE in sysexits.h.
