@@ -10,7 +10,7 @@ import unittest
 from typing import Any, Callable
 
 from meshnode._graph.placement import MAX_PIPELINED
-from meshnode._graph.scheduler import MAX_DEATHS, MAX_MISSES, Scheduler
+from meshnode._graph.scheduler import MAX_DEATHS, MAX_LOST_NODES, MAX_MISSES, Scheduler
 from meshnode._graph.tasks import Input, Result, Task
 
 SEEDS = 2000 if os.environ.get("MESHNODE_TEST_LONG") else 150
@@ -218,6 +218,16 @@ class TestDecisions(unittest.TestCase):
             verdicts.append(self.scheduler.left(self.assigned()[killer], crashed))
             self.scheduler.joined(replacement)
         self.assertEqual(verdicts, [None] * MAX_DEATHS + [killer])
+
+    def test_lost_nodes_are_counted_apart_from_crashes(self) -> None:
+        unlucky = task(1)
+        self.scheduler.want(unlucky.result())
+        exits = [False] * (MAX_DEATHS - 1) + [True] * MAX_LOST_NODES
+        verdicts = []
+        for replacement, node_lost in enumerate(exits, 3):
+            verdicts.append(self.scheduler.left(self.assigned()[unlucky], not node_lost, node_lost))
+            self.scheduler.joined(replacement)
+        self.assertEqual(verdicts, [None] * (len(exits) - 1) + [unlucky])
 
     def test_a_task_that_never_gets_its_input_fails(self) -> None:
         source = task(1)

@@ -38,7 +38,7 @@ class Exit(NamedTuple):
 
     @property
     def crashed(self) -> bool:
-        return self.status not in (0, UNAVAILABLE)
+        return self.status not in (None, 0, UNAVAILABLE)
 
     @property
     def how(self) -> str:

@@ -18,6 +18,8 @@ from .tasks import PROGRAM, Input, Result, Task
 # recomputed this many times because it could not fetch them.
 MAX_DEATHS = 3
 MAX_MISSES = 10
+# A task is rarely the reason why its node is lost, so those losses are counted apart, as for a pool's call.
+MAX_LOST_NODES = 5
 
 # A smaller input that many tasks need does not attract them, since every worker can have a copy.
 _SMALL = 1 << 20
@@ -49,6 +51,7 @@ class Scheduler:
         self._entries: dict[int, _Entry] = {}
         self._active: dict[Task, set[int] | None] = {}  # the inputs that each lacks, or None if it is assigned
         self._deaths: dict[Task, int] = {}
+        self._lost_nodes: dict[Task, int] = {}
         self._misses: dict[Task, int] = {}
         self._releases: dict[int, list[int]] = {}
 
@@ -109,6 +112,7 @@ class Scheduler:
         """Drops all tasks, and all results that are not kept. Assigned tasks must still be reported."""
         self._active.clear()
         self._deaths.clear()
+        self._lost_nodes.clear()
         self._misses.clear()
         self.placement.clear()
         for number, entry in list(self._entries.items()):
@@ -164,7 +168,7 @@ class Scheduler:
             self._misses[task] = self._misses.get(task, 0) + 1
         return self._misses.get(task, 0) >= MAX_MISSES
 
-    def left(self, worker: int, crashed: bool) -> Task | None:
+    def left(self, worker: int, crashed: bool, node_lost: bool = False) -> Task | None:
         """Records a worker's exit. Returns the task that it was running, if that task must fail."""
         assigned, queued = self._placements.pop(worker, self.placement).remove_worker(worker)
         self._releases.pop(worker, None)
@@ -173,10 +177,16 @@ class Scheduler:
             entry.holders.remove(worker)
         self._recover(entries)
         self._retry(assigned + queued)
-        if not crashed or not assigned or assigned[0] not in self._active:
+        if not assigned or assigned[0] not in self._active:
             return None
-        deaths = self._deaths[assigned[0]] = self._deaths.get(assigned[0], 0) + 1
-        return assigned[0] if deaths >= MAX_DEATHS else None
+        task = assigned[0]
+        if node_lost:
+            self._lost_nodes[task] = self._lost_nodes.get(task, 0) + 1
+            return task if self._lost_nodes[task] >= MAX_LOST_NODES else None
+        if crashed:
+            self._deaths[task] = self._deaths.get(task, 0) + 1
+            return task if self._deaths[task] >= MAX_DEATHS else None
+        return None
 
     def assign(self) -> list[tuple[int, Task, list[Input]]]:
         """Returns the tasks to send now, each with its worker and the locations of its inputs."""

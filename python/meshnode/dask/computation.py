@@ -8,7 +8,7 @@ from collections.abc import Iterable
 from typing import Any, Callable
 
 from .._graph.cluster import Exit, WorkerPool
-from .._graph.scheduler import MAX_DEATHS, MAX_MISSES
+from .._graph.scheduler import MAX_DEATHS, MAX_LOST_NODES, MAX_MISSES
 from .._graph.tasks import Input, Order, Report, Result, Task
 from .._pickling.blob_store import store
 from ..errors import MeshError, WorkerDiedError
@@ -210,9 +210,11 @@ class Computation:
 
     def _on_left(self, pool: WorkerPool, worker: int, end: Exit) -> None:
         pool.on_shift.discard(worker)
-        if (task := self._scheduler.left(worker, end.crashed)) is not None:
+        node_lost = end.status is None
+        if (task := self._scheduler.left(worker, end.crashed, node_lost)) is not None:
+            deaths = MAX_LOST_NODES if node_lost else MAX_DEATHS
             text = (
-                f"{MAX_DEATHS} workers died while running the Dask task {task.step.key!r}. The last one, "
+                f"{deaths} workers died while running the Dask task {task.step.key!r}. The last one, "
                 f"on {end.node}, {end.how}. If it lacks memory, use smaller partitions or set meshnode.memory"
             )
             self._fail(WorkerDiedError(f"{text}\n{end.log}".strip()))
