@@ -28,7 +28,7 @@ func newJobLogs(a *app) *cobra.Command {
 A log has a task's standard error and, for meshnode submit, its standard output too. If a
 task ran twice, the heading marks the run that does not count.`,
 		example: "meshnode job logs JOB\nmeshnode job logs JOB --task 0/12\nmeshnode job logs JOB --failed\n" +
-			"meshnode job logs -f JOB                # Ctrl-C leaves the job running.",
+			"# Follow the logs. Ctrl-C leaves the job running.\nmeshnode job logs -f JOB",
 		args: exactly(1, "one job"),
 		json: true,
 		check: func(*invocation) error {

@@ -54,13 +54,13 @@ See docs/reference/programs.md for details.
 
 To add this machine to a mesh, use meshnode start --join TOKEN instead.`,
 		flagGroups: joinGroups,
-		example: `# both files start with a user ID
+		example: `# Join two files that both start with a user ID.
 meshnode join visits users
-# by field 2 of visits and field 1 of users, keeping users without visits
+# Join by field 2 of visits and field 1 of users, and keep users without visits.
 meshnode join -t , --header -1 2 -2 1 -a 2 visits.csv users.csv -o named.csv
-# CSV with a header and quotes, by column names
+# Join CSV with a header and quotes, by column names.
 meshnode join --csv --by user_id=id visits.csv users.csv
-# the third field of the users without visits
+# Print the third field of the users without visits.
 meshnode join -t , -1 2 -v 2 --form 2.3 visits.csv users.csv`,
 		args:     cobra.ArbitraryArgs,
 		verbatim: true,

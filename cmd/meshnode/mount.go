@@ -105,9 +105,9 @@ office programs, rclone and curl.
 There are no passwords. The server listens on loopback only, but every user of this
 machine can read the tree through it, and change it unless --read-only is set.`,
 		example: `meshnode webdav
-# then, in Finder: Go, Connect to Server, http://127.0.0.1:8081
-# in GNOME Files: Other Locations, dav://127.0.0.1:8081
-# in Windows: net use M: http://127.0.0.1:8081
+# Then connect. In Finder, choose Go, Connect to Server, http://127.0.0.1:8081.
+# In GNOME Files, choose Other Locations, dav://127.0.0.1:8081.
+# In Windows, run net use M: http://127.0.0.1:8081. Or upload a file with curl.
 curl -T report.pdf http://127.0.0.1:8081/report.pdf`,
 		onNode: o.serve(func(x *invocation, files *treefs.FS) error { return runWebDAV(x, files, listen, o) }),
 	})

@@ -167,13 +167,33 @@ func writeCommand(b *strings.Builder, cmd *cobra.Command, note string) {
 	if cmd.Use != cmd.Name() {
 		fmt.Fprintf(b, "```text\n%s %s\n```\n\n", cmd.Parent().CommandPath(), cmd.Use)
 	}
-	fmt.Fprintf(b, "```sh\n%s\n```\n", cmd.Example)
+	writeExamples(b, cmd.Example)
 
 	for _, section := range help.Flags(cmd) {
 		fmt.Fprintf(b, "\n| %s | Description |\n|---|---|\n", section.Title)
 		for _, f := range section.Flags {
 			fmt.Fprintf(b, "| `%s` | %s |\n", strings.ReplaceAll(help.Syntax(f), "|", `\|`), describeFlag(f))
 		}
+	}
+}
+
+// exampleGroup matches comment lines and the commands below them.
+var exampleGroup = regexp.MustCompile(`(?m)((?:^# .*\n)*)((?:^(?:[^#\n].*)?\n)+)`)
+
+// writeExamples prints the comments of examples as text between shell blocks, because # starts no
+// comment at the prompt of zsh.
+func writeExamples(b *strings.Builder, examples string) {
+	for i, group := range exampleGroup.FindAllStringSubmatch(examples+"\n", -1) {
+		if i > 0 {
+			b.WriteString("\n")
+		}
+		if comments := group[1]; comments != "" {
+			for line := range strings.Lines(comments) {
+				b.WriteString(escapeMarkdown(strings.TrimPrefix(line, "# ")))
+			}
+			b.WriteString("\n")
+		}
+		fmt.Fprintf(b, "```sh\n%s\n```\n", strings.TrimSpace(group[2]))
 	}
 }
 

@@ -52,17 +52,17 @@ With no file, or with -, sort reads standard input. The result goes to standard 
 --out. Ctrl-C leaves the job running, except on a temporary node; collect its result with
 meshnode job result. See docs/reference/programs.md for details.`,
 		flagGroups: sortGroups,
-		example: `# by the second field, largest number first, then by the first field
+		example: `# Sort by the second field, largest number first, then by the first field.
 meshnode sort -t , -k 2,2nr -k 1,1 visits.csv -o sorted.csv
-# CSV with a header and quotes, by column names
+# Sort CSV with a header and quotes, by column names.
 meshnode sort --csv -k amount:r -k city sales.csv
-# the distinct lines of a directory of logs
+# Print the distinct lines of a directory of logs.
 meshnode sort -u logs
-# the output of another program
+# Sort the output of another program.
 du -h | meshnode sort -h
-# into a directory of 20 parts
+# Sort into a directory of 20 parts.
 meshnode sort --partitions 20 -o sorted big.txt
-# 100-byte records by their first 10 bytes
+# Sort 100-byte records by their first 10 bytes.
 meshnode sort --record-size 100 --key 0:10 records -o sorted`,
 		args:     cobra.ArbitraryArgs,
 		verbatim: true,

@@ -30,9 +30,9 @@ except on a temporary node; collect its result with meshnode job result JOB --pa
 
 Commands run only on nodes started with --sandbox, or --allow-exec (NOT a sandbox).
 See docs/reference/programs.md for the differences from Hadoop.`,
-		example: `# word count
+		example: `# Count words.
 meshnode streaming -files mapper.py,reducer.py -mapper mapper.py -reducer reducer.py -input books -output counts
-# secondary sort: the hottest days of each year first; keys are YEAR<TAB>DEGREES
+# List each year's hottest days first, with a secondary sort. Keys are YEAR<TAB>DEGREES.
 meshnode streaming -D stream.num.map.output.key.fields=2 \
   -D mapreduce.partition.keypartitioner.options=-k1,1 \
   -D mapreduce.job.output.key.comparator.class=org.apache.hadoop.mapreduce.lib.partition.KeyFieldBasedComparator \
