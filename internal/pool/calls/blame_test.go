@@ -80,8 +80,8 @@ func TestCallThatCrashesNodes(t *testing.T) {
 		nodes, slots, calls int
 		takes               time.Duration
 	}{
-		"one node that restarts": {1, 4, 4, time.Minute},
-		"several nodes":          {3, 4, 12, time.Minute},
+		"one node that restarts": {1, 4, 4, 4 * time.Second},
+		"several nodes":          {3, 4, 12, 4 * time.Second},
 		"pipelined calls":        {1, 1, 50, 0},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -91,6 +91,9 @@ func TestCallThatCrashesNodes(t *testing.T) {
 				m = newMesh(c.nodes, func(p *fakeProgram, call string) (string, error) {
 					if call == "3" {
 						p.sleep(c.takes / 2)
+						if err := p.ctx.Err(); err != nil { // it was moved to another worker of the dying node
+							return "", err
+						}
 						crashes.Add(1)
 						m.crash(p)
 					}
@@ -114,7 +117,7 @@ func TestCallThatCrashesNodes(t *testing.T) {
 func TestOneOutageCountsOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const slots = maxLostNodes + 1
-		m := newMesh(1, taking(time.Minute))
+		m := newMesh(1, taking(time.Second))
 		m.setSlots(slots)
 		s, h := open(t, m, Options{Once: true})
 		for i := range uint64(slots) { // these calls start a worker in each slot
@@ -122,7 +125,7 @@ func TestOneOutageCountsOnce(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		time.Sleep(2 * time.Minute)
+		time.Sleep(2 * time.Second)
 
 		callAll(t, s, 1)
 		for range slots {
@@ -143,7 +146,7 @@ func TestIsolatedCallsDelayNoOthers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := newMesh(1, func(p *fakeProgram, call string) (string, error) {
 			if call != "2" {
-				p.sleep(time.Hour)
+				p.sleep(10 * time.Second)
 			}
 			return call + "!", nil
 		})
@@ -151,13 +154,13 @@ func TestIsolatedCallsDelayNoOthers(t *testing.T) {
 		s, h := open(t, m, Options{Once: true})
 		callAll(t, s, 3)
 		for range isolateAfter {
-			time.Sleep(time.Minute)
+			time.Sleep(2 * time.Second)
 			m.kill(0)
 			time.Sleep(time.Second)
 			m.revive(0)
 		}
 
-		time.Sleep(time.Minute)
+		time.Sleep(2 * time.Second)
 		synctest.Wait()
 		if len(h.replies[2]) != 1 {
 			t.Error("the short call is still waiting")
