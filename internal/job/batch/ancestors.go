@@ -97,9 +97,22 @@ type ancestorFinder struct {
 // perJob computes a value once for each job.
 type perJob[V any] struct{ results sync.Map }
 
+// computation is one value of a perJob. Callers wait on a channel, because a sync.Once would stop virtual time.
+type computation[V any] struct {
+	done  chan struct{}
+	value V
+	err   error
+}
+
 func (p *perJob[V]) get(id protocol.CID, compute func() (V, error)) (V, error) {
-	result, _ := p.results.LoadOrStore(id, sync.OnceValues(compute))
-	return result.(func() (V, error))()
+	stored, isRunning := p.results.LoadOrStore(id, &computation[V]{done: make(chan struct{})})
+	c := stored.(*computation[V])
+	if !isRunning {
+		c.value, c.err = compute()
+		close(c.done)
+	}
+	<-c.done
+	return c.value, c.err
 }
 
 // find returns an ancestor of the job with the manifest heir. It fails with errLost and errForgone.

@@ -27,12 +27,11 @@ const childVariable = "MESHNODE_TEST_DRAWN"
 
 const storyFile, reportFile, logFile = "story", "report", "log"
 
-const (
-	// childTimeout bounds the real time of one story, on a busy machine.
-	childTimeout = 15 * time.Minute
-	// maxCrashText bounds what a failure quotes of a child's output.
-	maxCrashText = 4 << 10
-)
+// childTimeouts bound the real time of one story, on a busy machine.
+var childTimeouts = map[story.Driver]time.Duration{story.InMesh: 3 * time.Minute, story.InProject: 15 * time.Minute}
+
+// maxCrashText bounds what a failure quotes of a child's output.
+const maxCrashText = 4 << 10
 
 // serveChild plays the story of a child.
 func (s Suite) serveChild(t *testing.T, dir string) {
@@ -98,9 +97,10 @@ func (r *runner) runChild(dir string, s story.Story) (output []byte, err error) 
 	}
 
 	// The child's own timeout prints its goroutines.
-	ctx, cancel := context.WithTimeout(r.t.Context(), childTimeout+time.Minute)
+	timeout := childTimeouts[r.Driver]
+	ctx, cancel := context.WithTimeout(r.t.Context(), timeout+time.Minute)
 	defer cancel()
-	cmd := exec.CommandContext(ctx, program, "-test.run=^"+r.t.Name()+"$", "-test.timeout="+childTimeout.String())
+	cmd := exec.CommandContext(ctx, program, "-test.run=^"+r.t.Name()+"$", "-test.timeout="+timeout.String())
 	cmd.Env = slices.Concat(os.Environ(), r.env, []string{childVariable + "=" + dir, "TMPDIR=" + dir})
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	cmd.WaitDelay = time.Second

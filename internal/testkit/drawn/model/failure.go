@@ -83,11 +83,16 @@ func traitsOf(words []story.Word) (traits []string) {
 	return traits
 }
 
-// warningsIn returns the lines of some messages that are warnings.
+// routineWarnings are parts of the warnings about what a job is not sent and does not return. The model expects both,
+// so those warnings excuse nothing.
+var routineWarnings = []string{"only on the worker", "local paths that the job will not have"}
+
+// warningsIn returns the lines of some messages that warn of a surprise.
 func warningsIn(messages string) string {
 	var b strings.Builder
 	for line := range strings.Lines(messages) {
-		if strings.Contains(strings.ToLower(line), "warning") {
+		isRoutine := slices.ContainsFunc(routineWarnings, func(part string) bool { return strings.Contains(line, part) })
+		if strings.Contains(strings.ToLower(line), "warning") && !isRoutine {
 			b.WriteString(line)
 		}
 	}

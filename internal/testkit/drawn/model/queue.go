@@ -17,6 +17,8 @@ const (
 	headStart = 1000 * time.Second
 	// spareOvertakers may start before an earlier job, beyond one for each slot.
 	spareOvertakers = 3
+	// spareRuns covers the backup runs of a Go function, and its attempts by default.
+	spareRuns = 10
 	// These bound the messages per second while nothing starts or ends.
 	messagesPerWaitingJob, messagesPerRun, messagesPerNode = 2, 10, 15
 )
@@ -99,7 +101,7 @@ func (q queue) checkCount(j *Job) []Failure {
 		limit += len(q.runs) - len(own)
 	}
 	if j.Kind() == story.Call || j.Kind() == story.Map {
-		limit += 4 // backup runs, and the default for failures
+		limit += spareRuns
 	}
 
 	counts := map[string]int{}
@@ -139,29 +141,32 @@ func (q queue) checkIdle(j *Job) []Failure {
 	return nil
 }
 
-// checkOrder returns a failure for the first job that many jobs of a lower rank have overtaken.
-func (q queue) checkOrder() []Failure {
+// checkOrder checks that few jobs have started before a job of a higher rank. It returns the first failure for equal
+// priorities, and the first for different ones.
+func (q queue) checkOrder() (failures []Failure) {
 	limit := spareOvertakers
 	for _, n := range q.Nodes {
 		limit += n.Slots()
 	}
 
 	plain := filter(q.Jobs, q.isPlain)
-	for _, j := range plain {
-		overtakers := filter(plain, func(other *Job) bool {
-			isMeanwhile := q.starts[other].After(j.Submitted.Add(decisionTime)) && q.starts[other].Before(q.starts[j])
-			return isMeanwhile && j.ranksBefore(other)
-		})
-		if len(overtakers) > limit {
-			failure := q.Fail(WrongOrder, j, q.now, "%d jobs that rank after it have started while it waited", len(overtakers))
-			if j.Op.Has(story.Priority) && !overtakers[0].Op.Has(story.Priority) {
-				failure = failure.With("more-urgent")
-			}
-			return []Failure{failure}
+	for _, samePriority := range []bool{true, false} {
+		overtakers := func(j *Job) int {
+			return len(filter(plain, func(other *Job) bool {
+				isMeanwhile := q.starts[other].After(j.Submitted.Add(decisionTime)) && q.starts[other].Before(q.starts[j])
+				hasSamePriority := j.Op.Has(story.Priority) == other.Op.Has(story.Priority)
+				return isMeanwhile && j.ranksBefore(other) && hasSamePriority == samePriority
+			}))
+		}
+		if j := find(plain, func(j *Job) bool { return overtakers(j) > limit }); j != nil {
+			failure := q.Fail(WrongOrder, j, q.now, "%d jobs that rank after it have started while it waited", overtakers(j))
+			failures = append(failures, failure.With(orderTraits[samePriority]))
 		}
 	}
-	return nil
+	return failures
 }
+
+var orderTraits = map[bool]string{true: "earlier", false: "more-urgent"}
 
 // ranksBefore reports whether a job must start before another of the same submitter, kind and needs.
 func (j *Job) ranksBefore(other *Job) bool {

@@ -352,7 +352,7 @@ func (c *comparison) traitsOfSubject(start start, subject string) (traits []stri
 	if trait := start.traits[subject]; trait != "" {
 		traits = append(traits, trait)
 	}
-	if len(c.result.Files) == 0 {
+	if c.result.Verdict == Canceled && len(c.result.Files) == 0 {
 		traits = append(traits, "no-files")
 	}
 	return traits

@@ -24,7 +24,7 @@ func (p *player) projectDir(n *model.Node) string {
 func (p *player) project(n *model.Node) program.Dir { return program.Dir(p.projectDir(n)) }
 
 func (p *player) createProject(n *model.Node) {
-	for _, name := range story.Files[:2] {
+	for _, name := range story.Files[:story.Inputs] {
 		p.project(n).Write(name, n.Project.NewEdit())
 	}
 }

@@ -10,27 +10,30 @@ import (
 	"github.com/meshnode/meshnode/internal/testkit/drawn/program"
 )
 
-// Files are the names that programs and users touch. A project begins with the first two.
+// Inputs is the number of Files with which a project begins.
+const Inputs = 2
+
+// Files are the names that programs and users touch.
 var Files = []string{"in.txt", "cfg.txt", "out.txt", "sub/log.txt"}
 
 // size holds the ranges from which a driver's stories are drawn. Real time is dearer than virtual time.
 type size struct {
-	nodes, ops   []int
-	sleeps, idle []time.Duration
+	nodes, episodes []int
+	sleeps, idle    []time.Duration
 }
 
 var sizes = map[Driver]size{
 	InMesh: {
-		nodes:  []int{1, 1, 2, 2, 2, 3, 3, 3, 4, 4, 5, 8},
-		ops:    []int{8, 12, 16, 24},
-		sleeps: []time.Duration{time.Second, 3 * time.Second, 6 * time.Second, 12 * time.Second},
-		idle:   []time.Duration{time.Second, 2 * time.Second, 5 * time.Second, 20 * time.Second, 90 * time.Second},
+		nodes:    []int{1, 1, 1, 2, 2, 2, 2, 2, 2, 3, 3, 3, 3, 4, 4, 5, 8},
+		episodes: []int{2, 3, 4, 6},
+		sleeps:   []time.Duration{time.Second, 3 * time.Second, 6 * time.Second, 12 * time.Second},
+		idle:     []time.Duration{time.Second, 2 * time.Second, 5 * time.Second, 20 * time.Second, 90 * time.Second},
 	},
 	InProject: {
-		nodes:  []int{3, 3, 4},
-		ops:    []int{8, 12, 16},
-		sleeps: []time.Duration{time.Second, 2 * time.Second, 3 * time.Second},
-		idle:   []time.Duration{time.Second, 2 * time.Second},
+		nodes:    []int{3, 3, 4},
+		episodes: []int{3, 4, 5},
+		sleeps:   []time.Duration{time.Second, 2 * time.Second, 3 * time.Second},
+		idle:     []time.Duration{time.Second, 2 * time.Second},
 	},
 }
 
@@ -50,7 +53,7 @@ var topics = [][]Word{
 	),
 	// What does an interrupted run leave?
 	slices.Concat(
-		[]Word{Return, OwnCheckpoint, Preemptible, Crowd, Cancel, Watch, Kill, Stop, Pause},
+		[]Word{Return, Preemptible, Crowd, Cancel, Kill, Pause},
 		stepWords(program.Read, program.Write, program.Append, program.Checkpoint, program.Sleep),
 	),
 	// When and where does a task run, and what does its failure mean?
@@ -79,6 +82,7 @@ type generator struct {
 	members []string
 	late    []string // the nodes that have yet to join
 	down    []string // the nodes that have yet to recover
+	named   int      // the number of job names so far
 	jobs    []Op     // a sequel has the verb, options and steps of its first job here
 }
 
@@ -90,9 +94,11 @@ func Draw(d Driver, seed uint64) Story {
 	g.drawFiles()
 	g.drawNodes()
 
-	g.drawJob()
-	for range pick(g, g.size.ops) {
-		g.drawOp()
+	for range pick(g, g.size.episodes) {
+		g.drawEpisode()
+	}
+	if len(g.down) > 0 {
+		g.maybeIdle(1)
 	}
 	if g.has(Expire) && g.chance(0.5) {
 		g.add(Op{Verb: Expire, Target: "9600h"})
@@ -113,10 +119,11 @@ func (g *generator) enable(features []Word) {
 	}
 }
 
-// drawFiles chooses only a few files, so that operations often concern the same one.
+// drawFiles chooses only a few files, so that operations often concern the same one. The first is an input.
 func (g *generator) drawFiles() {
-	for _, i := range g.rand.Perm(len(Files))[:pick(g, []int{1, 2, 2, 3})] {
-		g.files = append(g.files, Files[i])
+	g.files = []string{pick(g, Files[:Inputs])}
+	for range pick(g, []int{0, 1, 1, 2}) {
+		g.files = append(g.files, pick(g, Files[1:]))
 	}
 }
 
@@ -171,74 +178,6 @@ func (g *generator) drawNode(i int) Op {
 		op = op.With(Late, "")
 	}
 	return op
-}
-
-// drawOp draws the next operation. A choice fails if the seed has enabled nothing for it, but a job never does.
-func (g *generator) drawOp() {
-	choices := []func() bool{g.drawFault, g.drawRecovery, g.drawSequel, g.drawAction, g.drawAction, g.drawJob}
-	for !pick(g, choices)() {
-	}
-}
-
-func (g *generator) drawFault() bool {
-	verb, ok := g.pickEnabled(faults)
-	if !ok || verb == Join && len(g.late) == 0 {
-		return false
-	}
-
-	node := pick(g, g.members)
-	switch verb {
-	case Join:
-		node = g.late[0]
-		g.late = g.late[1:]
-		g.members = append(g.members, node)
-	case Drain, Lose:
-	default:
-		g.down = append(g.down, node)
-	}
-	g.add(Op{Verb: verb, Target: node})
-	g.maybeIdle(0.5)
-	return true
-}
-
-func (g *generator) drawRecovery() bool {
-	if len(g.down) == 0 {
-		return false
-	}
-	g.add(Op{Verb: Recover, Target: g.down[0]})
-	g.down = g.down[1:]
-	g.maybeIdle(0.3)
-	return true
-}
-
-func (g *generator) drawAction() bool {
-	verb, ok := g.pickEnabled(slices.Concat(actions, []Word{Edit, Fetch, Fetch}))
-	if !ok {
-		return false
-	}
-
-	job := g.recentJob()
-	op := Op{Verb: verb, Target: job.Target}
-	switch verb {
-	case Edit, Delete:
-		op = Op{Verb: verb, Target: pick(g, g.files)}.With(By, job.Value(By))
-	case Rename:
-		op = Op{Verb: verb, Target: pick(g, g.files)}.With(By, job.Value(By)).With(To, pick(g, Files))
-	case Export:
-		op = Op{Verb: verb, Target: "variable"}.With(By, job.Value(By))
-	case Watch, Cancel, Discard:
-		if g.chance(0.3) {
-			op = op.With(By, pick(g, g.users))
-		}
-	case Put, Set:
-		op = Op{Verb: verb, Target: pick(g, []string{"a", "b"})}.With(By, pick(g, g.users))
-	case Collect:
-		op.Target = pick(g, g.members)
-	case Expire: // it comes last
-		return false
-	}
-	g.add(op)
-	return true
 }
 
 func (g *generator) maybeIdle(p float64) {

@@ -14,39 +14,32 @@ const (
 )
 
 // optionShares says how often a job has an enabled option, where that is not a third of the time.
-var optionShares = map[Word]float64{Project: 0.6, ProjectAll: 0.5, File: 0.5, After: 0.5, Wait: 0.25, Ranks: 0.2, Preemptible: 0.5, Return: 0.5, Tries: 0.5}
+var optionShares = map[Word]float64{Project: 0.6, ProjectAll: 0.5, File: 0.5, After: 0.5, Wait: 0.25, Ranks: 0.2, Preemptible: 0.6, Return: 0.4, Tries: 0.5, Array: 0.3}
 
-func (g *generator) drawJob() bool {
-	kind, ok := g.pickEnabled(slices.Concat(jobKinds, []Word{Script, Script, Script, Call}))
+func (g *generator) drawJob() {
+	kind, ok := g.pickEnabled([]Word{Script, Script, Script, Script, Call, Call, Call, Service, Service, Schedule, Each, Map})
 	hasService := slices.ContainsFunc(g.jobs, func(job Op) bool { return job.Verb == Service })
 	if !ok || kind == Service && hasService { // two services could keep each other from the only slot
 		kind = Script
 	}
 
-	user := g.users[0]
-	if g.chance(0.2) {
-		user = pick(g, g.users)
-	}
-	op := Op{Verb: kind, Target: g.newJobName()}.With(By, user)
+	op := Op{Verb: kind, Target: g.newJobName()}.With(By, g.user())
 	op.Steps = g.drawSteps(kind)
 	op = g.drawOptions(op)
 
 	g.addJob(op, op)
-	return true
 }
 
-func (g *generator) newJobName() string { return fmt.Sprint("j", len(g.jobs)+1) }
+func (g *generator) newJobName() string {
+	g.named++
+	return fmt.Sprint("j", g.named)
+}
 
 // addJob adds an operation that starts a job like first.
 func (g *generator) addJob(op, first Op) {
 	g.add(op)
 	first.Target = op.Target
 	g.jobs = append(g.jobs, first)
-
-	if g.chance(0.5) {
-		g.add(Op{Verb: Await, Target: op.Target})
-		g.maybeIdle(0.6)
-	}
 }
 
 func (g *generator) drawOptions(op Op) Op {
@@ -76,7 +69,14 @@ func (g *generator) drawValue(option Word, job Op) (value string, fits bool) {
 	case File:
 		return pick(g, g.files), true
 	case Return:
-		return pick(g, append([]string{"."}, g.files...)), true
+		file := pick(g, g.files)
+		isWritten := slices.ContainsFunc(job.Steps, func(s program.Step) bool {
+			return s.Arg == file && (s.Verb == program.Write || s.Verb == program.Append)
+		})
+		if g.chance(0.3) || !isWritten && g.chance(0.8) {
+			return ".", true
+		}
+		return file, true
 	case Array:
 		return pick(g, []string{"2", "2", "3", "6"}), true
 	case Tries:
@@ -119,13 +119,14 @@ func (g *generator) drawSteps(kind Word) (drawn []program.Step) {
 		length = 1
 	}
 	for range length {
-		if verb, ok := g.pickEnabled(usual); ok {
-			drawn = append(drawn, g.drawStep(program.Verb(verb)))
+		verb, ok := g.pickEnabled(usual)
+		if step := g.drawStep(program.Verb(verb)); ok && (len(drawn) == 0 || step != drawn[len(drawn)-1]) {
+			drawn = append(drawn, step)
 		}
 	}
 
 	for _, verb := range failures {
-		if slices.Contains(takes[kind], verb) && g.maybe(verb, 0.3) {
+		if slices.Contains(takes[kind], verb) && g.maybe(verb, 0.4) {
 			at := len(drawn) - g.rand.IntN(len(drawn)/2+1)
 			drawn = slices.Insert(drawn, at, program.Step{Verb: program.Verb(verb)})
 		}
