@@ -3,6 +3,7 @@
 package main_test
 
 import (
+	"os"
 	"path/filepath"
 	"testing"
 )
@@ -85,4 +86,34 @@ func TestResumeKeepsTheCommandsOwnEdits(t *testing.T) {
 	write(t, filepath.Join(dir, "c"), "mine")
 	resume("a b", "a b")
 	resume("", "a b")
+}
+
+func TestNamedCloneIsUpdated(t *testing.T) {
+	a := newMachine(t).start("a", "--allow-exec")
+	dir := t.TempDir()
+	clone := func(head string) string { return "mkdir -p clone/.git; printf " + head + " >clone/.git/HEAD" }
+	wantHead := func(want string) {
+		t.Helper()
+		if got, err := os.ReadFile(filepath.Join(dir, "clone/.git/HEAD")); string(got) != want {
+			t.Errorf("HEAD is %q, %v; want %q", got, err, want)
+		}
+	}
+
+	a.expect(dir, 0, "", "submit", "--wait", "--return", "clone", "--", clone("1"))
+	a.expect(dir, 0, "", "submit", "--wait", "--return", "clone", "--", clone("2"))
+	wantHead("2")
+	a.expect(dir, 0, "", "each", "--return", "clone", clone("{}"), ":::", "3")
+	wantHead("3")
+	for _, pattern := range []string{".", "clone/*"} {
+		a.expect(dir, 0, "are protected", "submit", "--wait", "--return", pattern, "--", clone("4"))
+		wantHead("3")
+	}
+
+	write(t, filepath.Join(dir, "head"), "")
+	job := a.expect(dir, 0, "", "submit", "--file", "head", "--return", "clone", "--", "test -s head || exit; "+clone(`"$(cat head)"`))
+	a.expect(dir, 1, "failed", "job", "wait", job)
+	write(t, filepath.Join(dir, "head"), "5")
+	job = a.expect(dir, 0, "", "job", "retry", "--wait", job, "--file", "head")
+	a.expect(dir, 0, "", "job", "result", job, "--files", ".", "--force")
+	wantHead("5")
 }

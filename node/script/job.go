@@ -113,7 +113,7 @@ func (j *Job) Fetch(ctx context.Context, dir string) error {
 		return err
 	}
 
-	files := &receive.Receiver{Dir: dir, Existing: receive.Refuse, Own: receive.IsOwn(status, j.Node.ID())}
+	files := &receive.Receiver{Dir: dir, Existing: receive.Refuse, Own: sent.IsOwn(ctx, j.Node, status, j.Node.ID())}
 	defer files.Report(j.messages())
 	inputs := sent.NewJob(inputSource{j.Node, j.Node.Batch()}, j.ID)
 	var lost effects.Lost

@@ -44,21 +44,22 @@ func (r *Receiver) protectedPart(task *byContent) protectedEntry {
 }
 
 // isHandedOver reports whether the user's own job was sent a protected entry, or was asked to return it by name.
-// A name does not suffice for a repository, because merging two of them file by file would corrupt it.
 func (r *Receiver) isHandedOver(entry *byContent, kind protection) bool {
 	isProject, err := entry.Inputs.IsProject()
 	if err != nil {
 		return false
 	}
 	isProject = isProject || r.Project
-	isNamed := !isProject && entry.Inputs.Returns(entry.reportedName())
-	has := func(name string) bool { return entry.neighbor(name).find() != nil }
+	if !isProject && entry.Inputs.Returns(entry.reportedName()) {
+		return true
+	}
 
+	has := func(name string) bool { return entry.neighbor(name).find() != nil }
 	switch {
 	case kind == dotenv:
-		return isNamed || has(".")
+		return has(".")
 	case kind == environment:
-		return isNamed || has("pyvenv.cfg") || has("conda-meta")
+		return has("pyvenv.cfg") || has("conda-meta")
 	case isProject && filepath.Base(entry.to) == gitName: // it was sent without some of its files and settings
 		return false
 	}

@@ -143,7 +143,15 @@ var protectionCases = map[string]protectionCase{
 	},
 	"named by the user": {
 		setup: allKinds, own: true, job: claims{named: sentItems}, onlyCommands: true,
-		returned: fresh(".git/a", "venv/a"), written: "venv/a", aside: ".git/a",
+		returned: fresh(".git/a", "venv/a"), written: ".git/a venv/a",
+	},
+	"a named clone beside the user's repository": {
+		setup: allKinds + " clone/.git/HEAD", own: true, job: claims{named: []string{"clone/.git"}}, onlyCommands: true,
+		returned: fresh(".git/a", "clone/.git/a"), written: "clone/.git/a", aside: ".git/a",
+	},
+	"named by a project": {
+		setup: allKinds, own: true, job: claims{named: sentItems, project: true},
+		returned: fresh(".env", ".git/a", "venv/a"), aside: ".env .git/a venv/a",
 	},
 	"a named link into an environment": {
 		setup: allKinds + "; mkdir venv/bin; ln -s venv/bin out", own: true, job: claims{named: []string{"out"}},

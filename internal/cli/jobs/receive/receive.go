@@ -21,9 +21,6 @@ import (
 	"path/filepath"
 	"syscall"
 
-	"github.com/libp2p/go-libp2p/core/peer"
-
-	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 	"github.com/meshnode/meshnode/internal/sys/filetree"
@@ -62,12 +59,6 @@ type Receiver struct {
 	names    filetree.Names      // the paths that were returned, and their parents
 	folded   []string            // those that names has refused
 	listings map[string][]string // the sorted names in the directories that hasOtherSpelling has read
-}
-
-// IsOwn returns Receiver.Own for a job whose files the node self fetches. A retry keeps the choices of the job that
-// it retries, which may be another member's.
-func IsOwn(job api.JobStatus, self peer.ID) bool {
-	return job.Submitter == self && !job.RetryOf.Defined()
 }
 
 // knowledge says how well a task knows a version of a local file.

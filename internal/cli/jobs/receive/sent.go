@@ -15,7 +15,8 @@ type Inputs interface {
 	Find(reported string) (*Original, error)
 	// IsProject reports whether the task ran in a project. A report does not tell that from a Slurm script.
 	IsProject() (bool, error)
-	// Returns reports whether a --return names a reported entry or something in it. A pattern names nothing.
+	// Returns reports whether a --return names a reported entry, a path in it, or a directory above it. Wildcards
+	// name nothing, and neither does a directory that holds the working directory.
 	Returns(reported string) bool
 	// Earlier yields the versions of an entry that the task returned in the jobs that it retries, newest first.
 	Earlier(reported string) iter.Seq[*Original]

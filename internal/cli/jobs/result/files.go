@@ -17,6 +17,7 @@ import (
 	"github.com/meshnode/meshnode/internal/cli/args/pathcheck"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/jobs/receive"
+	"github.com/meshnode/meshnode/internal/cli/jobs/sent"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 	"github.com/meshnode/meshnode/internal/frontend/parallel/bundle"
@@ -37,7 +38,7 @@ func (o Output) withReceiver(
 	if err != nil {
 		return err
 	}
-	files := &receive.Receiver{Dir: o.Files, Existing: receive.Refuse, Own: receive.IsOwn(st, self.ID)}
+	files := &receive.Receiver{Dir: o.Files, Existing: receive.Refuse, Own: sent.IsOwn(ctx, c, st, self.ID)}
 	if o.Force {
 		files.Existing = receive.Replace
 	}

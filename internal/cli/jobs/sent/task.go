@@ -61,7 +61,14 @@ func (t *Task) Returns(reported string) bool {
 		return false
 	}
 	for i := range t.command.Returns {
-		if _, isNamed := shellcmd.Below(t.command.ReportedAs(i).Base, reported); isNamed {
+		if _, holdsWorkDir := shellcmd.Below(t.command.WorkDir(), t.command.Return(i).Root()); holdsWorkDir {
+			continue
+		}
+
+		returned := t.command.ReportedAs(i)
+		_, namesPart := shellcmd.Below(returned.Root(), reported)
+		_, selectsEntry := returned.Match(reported)
+		if namesPart || selectsEntry && returned.Glob == "" {
 			return true
 		}
 	}
