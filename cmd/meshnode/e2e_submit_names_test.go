@@ -26,11 +26,12 @@ func TestJobNames(t *testing.T) {
 	for command, refusal := range map[string]string{
 		"job status prep": "", "job wait prep": "", "job logs prep": "", "job result prep": "",
 		"job runs prep": "", "job counters prep": "", "job explain prep": "",
+		"fs ln prep /prep": "is not a single file", // it has resolved the name
 
 		"submit --after prep -- true": several, "submit --after-any prep -- true": several,
 		"submit --after-failure prep -- true": several, "submit job.sh": several,
 		"job retry prep": several, "job retry a/prep --after prep": several, "job shell prep -- true": several,
-		"job result prep --files out": several, "fs ln prep /prep": several,
+		"job result prep --files out":          several,
 		"submit --wait --after a/prep -- true": "",
 
 		"job cancel prep": several, "job rm prep": several, "job takeover prep": several,

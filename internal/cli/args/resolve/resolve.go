@@ -60,7 +60,7 @@ func File(ctx context.Context, c *localapi.Client, text string) (protocol.CID, e
 	if _, inside := CIDWithPath(text); err != nil && inside {
 		return "", err
 	}
-	job, err := Job(ctx, c, text, api.UseDepend, os.Stderr)
+	job, err := Job(ctx, c, text, api.UseRead, os.Stderr)
 	if err != nil {
 		return "", clierr.WithHint(err, "use a CID (meshnode add prints one) or a job (list them with: meshnode job ls)")
 	}
