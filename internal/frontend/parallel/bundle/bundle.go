@@ -14,10 +14,10 @@ import (
 	"time"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/base/shellword"
 	"github.com/meshnode/meshnode/internal/data/bundlefile"
 	"github.com/meshnode/meshnode/internal/data/localset"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
-	"github.com/meshnode/meshnode/internal/frontend/parallel"
 	"github.com/meshnode/meshnode/internal/ipld/unixfs"
 	"github.com/meshnode/meshnode/internal/net/mesh/datadir"
 	"github.com/meshnode/meshnode/internal/sys/filetree"
@@ -248,7 +248,7 @@ func (b *Bundle) skip(local string, mode fs.FileMode) {
 	case info.IsDir():
 		b.unsentLinks = append(b.unsentLinks, local)
 		b.warn(fmt.Sprintf("%q is a link to a directory, and is not followed; to send that directory, add --file %s",
-			local, parallel.Quote(local)))
+			local, shellword.Quote(local)))
 	default:
 		b.warn(fmt.Sprintf("%q is a link to %s, and is not sent", local, unixfs.KindOf(info.Mode())))
 	}
