@@ -31,6 +31,7 @@ func TestString(t *testing.T) {
 		{"wrapped in colors", "hunt \x1b[31m|\x1b[m\n\x1b[31m|\x1b[m er2", "*** \x1b[31m|\x1b[m\n\x1b[31m|\x1b[m ***", []string{"hunter2"}},
 		{"wrapped at its own space", "correct\n  horse", "***\n  ***", []string{"correct horse"}},
 		{"wrapped at its own bar", "| left| |\n| |right |", "| *** |\n| |*** |", []string{"left||right"}},
+		{"wrapped after its own margin", "## ##\nhunter2", "## ##\n***", []string{"#hunter2"}},
 		{"wrapped after a short start", "hun\nter2", "hun\n***", []string{"hunter2"}},
 		{"one of its lines wrapped", "first\n-line", "***\n***", []string{"first-line\nsecond-line"}},
 		{"a wrapped prefix", "hunt\n  ed\n", "hunt\n  ed\n", []string{"hunter2"}},
@@ -60,6 +61,16 @@ func TestOrdinaryOutputIsNotDelayed(t *testing.T) {
 		_, err := w.Write([]byte(c.written + c.held))
 		if err != nil || out.String() != c.written || w.Holding() != (c.held != "") {
 			t.Errorf("%.40q: wrote %.40q, %v", c, out.String(), err)
+		}
+	}
+}
+
+// TestProgressBarIsNotRescanned covers a value that starts with a character of a margin.
+func TestProgressBarIsNotRescanned(t *testing.T) {
+	w := NewWriter(new(strings.Builder), []string{"#hunter2"})
+	for range 1000 {
+		if _, err := w.Write([]byte("#")); err != nil || len(w.held) > 1 {
+			t.Fatalf("kept %d bytes, %v", len(w.held), err)
 		}
 	}
 }

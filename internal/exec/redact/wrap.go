@@ -54,6 +54,9 @@ func (v view) hideWrapped(value []byte, hidden []bool) (begun, undecided int) {
 			return v.offset(first), v.offset(firstToHide)
 		}
 		start += skipped
+		if hasLaterStart(v.text[start:], value) {
+			continue
+		}
 
 		w := v.follow(value, start)
 		switch {
@@ -71,6 +74,20 @@ func (v view) hideWrapped(value []byte, hidden []bool) (begun, undecided int) {
 			}
 		}
 	}
+}
+
+// hasLaterStart reports whether text starts with only the margin characters of a value, and the value can start
+// again in the same margin. That start finds the same pieces on the next lines. Without this check, a value that
+// begins with # would make each character of a progress bar scan the rest of the bar.
+func hasLaterStart(text, value []byte) bool {
+	matched := commonPrefix(text, value)
+	if matched > marginSize(value, matched) {
+		return false
+	}
+	first, length := utf8.DecodeRune(value)
+	skipped := bytes.IndexRune(text[min(length, len(text)):], first)
+	next := length + skipped
+	return skipped >= 0 && marginSize(text, next) > next
 }
 
 // secretPieces returns the pieces that must not be shown if the value is completed.
