@@ -14,15 +14,15 @@ import (
 //
 //	== NAME
 //	# What goes wrong.
-//	matches RULE TRAIT TRAIT|TRAIT
+//	matches RULE|RULE TRAIT TRAIT|TRAIT
 //	says TEXT
 //	STORY
 //
-// It covers the failures of that rule which have all the traits, or one of those that | separates, and whose detail
-// has the text, if there is such a line. The story shows it, so that the entry cannot outlive the fault.
+// It covers the failures of that rule which have all the traits, where | separates alternatives. The optional line
+// with "says" also asks for a text in their detail. The story shows the fault, so that the entry cannot outlive it.
 type knownFailure struct {
 	name   string
-	rule   model.Rule
+	rules  []string
 	traits [][]string
 	text   string
 	story  story.Story
@@ -34,7 +34,7 @@ func (k knownFailure) matches(f model.Failure) bool {
 			return false
 		}
 	}
-	return f.Rule == k.rule && strings.Contains(f.Detail, k.text)
+	return slices.Contains(k.rules, string(f.Rule)) && strings.Contains(f.Detail, k.text)
 }
 
 type knownFailures []knownFailure
@@ -71,7 +71,7 @@ func parseEntry(body string) (k knownFailure, err error) {
 		return k, errors.New("it needs a line with \"matches\", a rule, and at least one trait")
 	}
 
-	k.rule = model.Rule(fields[0])
+	k.rules = strings.Split(fields[0], "|")
 	for _, field := range fields[1:] {
 		k.traits = append(k.traits, strings.Split(field, "|"))
 	}

@@ -116,3 +116,18 @@ func TestPropertiesAreSeeded(t *testing.T) {
 		}
 	}
 }
+
+// TestModelStandsAlone checks that what the drawn tests expect owes nothing to the product's code.
+func TestModelStandsAlone(t *testing.T) {
+	const drawn = "internal/testkit/drawn"
+	for _, s := range sources(t) {
+		if !under(s.dir(), drawn) || s.dir() == drawn {
+			continue
+		}
+		for _, path := range s.imports() {
+			if under(path, module) && !under(path, module+"/"+drawn) {
+				t.Errorf("%s imports %s: the model and its player must not use the product's code", s.name, path)
+			}
+		}
+	}
+}

@@ -1,6 +1,7 @@
 package model
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"strings"
@@ -44,12 +45,13 @@ func (m *Mesh) CheckFetch(j *Job, f Fetch, now time.Time) (failures []Failure) {
 	for _, path := range pathsOf(f.Before.Files, f.After.Files, j.outcome.end) {
 		ours, got := f.Before.Files[path], f.After.Files[path]
 		want := j.merge(path, ours)
+		why := cmp.Or(j.outcome.start.traits[path], want.why)
 		isNamed := strings.Contains(f.Messages, path)
 		isExcused := isNamed && (got == ours || ours == "")
 		if !slices.Contains(want.versions, got) && !isExcused {
-			fail(WrongMerge, want.why, "%s was %q and is %q, want one of %q; %s", path, ours, got, want.versions, f.Messages)
+			fail(WrongMerge, why, "%s was %q and is %q, want one of %q; %s", path, ours, got, want.versions, f.Messages)
 		} else if want.isConflict && !isNamed {
-			fail(UnnamedConflict, want.why, "the user and the job have changed %s; %s", path, f.Messages)
+			fail(UnnamedConflict, why, "the user and the job have changed %s; %s", path, f.Messages)
 		}
 	}
 	if edited, newer := j.hiddenEdit(f); edited != "" {
@@ -89,6 +91,7 @@ func (j *Job) merge(path, ours string) merged {
 	_, wasFetched := fetched[j][path]
 	earlier, isFromEarlier := fetched[j.Follows][path]
 	isFromEarlier = isFromEarlier && j.isRetry() && ours == earlier
+	supersedesEarlier := j.Verdict() == Succeeded && j.selects(path) && !j.Op.Has(story.Array)
 	theirsIsChange := returned.isChange || len(theirs) > 0 && theirs[0] != sent
 
 	switch {
@@ -98,10 +101,10 @@ func (j *Job) merge(path, ours string) merged {
 		return merged{versions: theirs, why: "fetched-again"}
 	case wasFetched:
 		return merged{versions: []string{ours}, why: "changed-since-fetch"}
-	case isFromEarlier && len(theirs) == 0 && j.Verdict() == Succeeded && j.selects(path) && !j.Op.Has(story.Array):
-		return merged{versions: []string{j.outcome.end[path]}, why: "left-by-failed-run"}
 	case isFromEarlier && len(theirs) > 0:
 		return merged{versions: theirs, why: "from-failed-run"}
+	case isFromEarlier && supersedesEarlier:
+		return merged{versions: []string{j.outcome.end[path]}, why: "left-by-failed-run"}
 	case isFromEarlier:
 		return merged{versions: []string{ours, j.outcome.end[path]}, why: "from-failed-run"}
 	case ours == "" && sent != "":
@@ -110,7 +113,7 @@ func (j *Job) merge(path, ours string) merged {
 		return merged{versions: []string{ours}, why: "unchanged-by-job"}
 	case ours == sent || slices.Contains(theirs, ours):
 		return merged{versions: theirs, why: "unchanged-by-user"}
-	case ours == j.outcome.start[path] || slices.Equal(theirs, []string{""}) && sent == "":
+	case ours == j.outcome.start.files[path] || slices.Equal(theirs, []string{""}) && sent == "":
 		return merged{versions: either, why: "from-dependency"}
 	case sent == "": // it is replaced with a backup, or refused
 		return merged{versions: either, isConflict: true, why: "never-sent"}

@@ -57,7 +57,7 @@ func (j *Job) origins(index string, files program.Tree) []state {
 
 	first := j.Follows
 	origins := []state{fresh}
-	states := first.runLocally(index, state{files: first.outcome.start})
+	states := first.runLocally(index, state{files: first.outcome.start.files})
 	for _, s := range states[1 : len(states)-1] {
 		if first.isCheckpoint(s.step) {
 			if replaced != "" {
@@ -100,8 +100,9 @@ func (j *Job) namedReturn() string {
 
 // taskDir returns the prefix under which a task's files arrive.
 func (j *Job) taskDir(index string) string {
-	isApart := j.Kind() == story.Script && j.Op.Has(story.Array) && (!j.IsProject() || j.Op.Has(story.Return))
-	if isApart {
+	isArray := j.Kind() == story.Script && j.Op.Has(story.Array)
+	returnsInPlace := j.IsProject() && !j.Op.Has(story.Return)
+	if isArray && !returnsInPlace {
 		return "task-" + index + "/"
 	}
 	return ""
@@ -129,13 +130,17 @@ func (j *Job) predict(start program.Tree, ends []state) prediction {
 		named := j.namedReturn()
 		p.output += strings.Repeat(end.output, j.ranks())
 		p.end = end.files
-		p.fails = p.fails || end.exited || named != "" && end.files[named] == ""
+		lacksNamed := named != "" && end.files[named] == ""
+		if end.exited || lacksNamed {
+			p.fails = true
+		}
 
 		for _, path := range pathsOf(start, end.files) {
 			version := end.files[path]
 			isChange := version != start[path]
 			isRemovalLost := version == "" && (path == named || j.taskDir(index) != "")
-			if j.selects(path) && (isChange || path == named) && !isRemovalLost {
+			isWanted := j.selects(path) && (isChange || path == named)
+			if isWanted && !isRemovalLost {
 				p.add(j.taskDir(index)+path, version, isChange)
 			}
 		}

@@ -41,7 +41,7 @@ func (n *Node) IsNear(other *Node) bool { return n.Has(story.Far) == other.Has(s
 
 // isServer reports whether the mesh can rely on the node for copies.
 func (n *Node) isServer() bool {
-	return n.IsMember && !n.Has(story.Guest) && !n.Has(story.Laptop) && !n.Has(story.Quota)
+	return n.IsMember && !slices.ContainsFunc([]story.Word{story.Guest, story.Laptop, story.Quota}, n.Has)
 }
 
 // fault is something that happens to a node for a while.

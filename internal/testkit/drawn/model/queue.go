@@ -117,7 +117,8 @@ func (q queue) checkCount(j *Job) []Failure {
 // isPlain reports whether a job has only waited for room, in a calm mesh, and has then started.
 func (q queue) isPlain(j *Job) bool {
 	start, hasStarted := q.starts[j]
-	return hasStarted && j.After == nil && j.ranks() == 1 && q.IsCalm(j.Submitted, start)
+	needsOnlyRoom := j.After == nil && j.ranks() == 1
+	return hasStarted && needsOnlyRoom && q.IsCalm(j.Submitted, start)
 }
 
 // checkIdle checks that no capable node has done nothing while a job waited.
@@ -192,9 +193,10 @@ func (q queue) checkMessages(samples []Sample) []Failure {
 		settled := from.Add(-decisionTime)
 		waiting := filter(q.Jobs, func(j *Job) bool { return q.isPlain(j) && j.Submitted.Before(settled) && q.starts[j].After(to) })
 		running := filter(q.runs, func(r Run) bool { return r.overlaps(settled, to) })
-		isSteady := !slices.ContainsFunc(running, func(r Run) bool { return r.Began.After(settled) || !r.Ended.IsZero() && r.Ended.Before(to) })
+		isSteady := !slices.ContainsFunc(running, func(r Run) bool { return r.Began.After(settled) || !r.overlaps(to, to) })
 		hasArrivals := slices.ContainsFunc(q.Jobs, func(j *Job) bool { return j.Submitted.After(settled) && j.Submitted.Before(to) })
-		if len(waiting) == 0 || !isSteady || hasArrivals || !q.IsCalm(from, to) {
+		isQuiet := isSteady && !hasArrivals && q.IsCalm(from, to)
+		if len(waiting) == 0 || !isQuiet {
 			continue
 		}
 
@@ -220,7 +222,8 @@ func (q queue) checkStanding(j *Job) []Failure {
 	states := j.runLocally("0", state{files: j.sent})
 	want := states[len(states)-1].output
 	for _, r := range RunsOf(j, q.runs) {
-		isWhole := !r.Ended.IsZero() && !r.Stopped && !r.Resumed && r.Status == 0
+		hasSucceeded := !r.Ended.IsZero() && !r.Stopped && r.Status == 0
+		isWhole := hasSucceeded && !r.Resumed
 		if differences := outputDifferences(r.Output, want, false); isWhole && len(differences) > 0 {
 			failure := q.Fail(WrongResult, j, q.now, "a run on %s: %s", r.Node, differences[0].text)
 			if isVariable(differences[0].subject) {

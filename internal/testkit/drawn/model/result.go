@@ -1,7 +1,6 @@
 package model
 
 import (
-	"fmt"
 	"regexp"
 	"slices"
 	"strconv"
@@ -42,11 +41,11 @@ type Outcome struct {
 	wasCalm bool
 	// These are set only if the result is exactly that of a local run. Otherwise nothing is expected of the files of
 	// the jobs and fetches that build on it, so that one fault is reported once.
-	start program.Tree
+	start start
 	prediction
 }
 
-func (o *Outcome) isPredictable() bool { return o != nil && o.start != nil }
+func (o *Outcome) isPredictable() bool { return o != nil && o.start.isCertain }
 
 // Conclude records how a job has ended.
 func (j *Job) Conclude(o Outcome) { j.outcome = &o }
@@ -81,7 +80,7 @@ func (c *comparison) fail(rule Rule, traits []string, format string, args ...any
 func (c *comparison) compare() {
 	j, r := c.job, c.result
 	if r.Verdict == Canceled && j.Canceled.IsZero() {
-		c.fail(WrongVerdict, nil, "it is canceled, but nobody with that right has done that")
+		c.fail(WrongVerdict, nil, "it is canceled, but no member with that right has canceled it")
 		return
 	}
 	if !c.mayHaveStarted() || c.isExcusedFailure() {
@@ -136,9 +135,11 @@ func (c *comparison) isExcusedFailure() bool {
 	broken := filter(c.faultsIn(j.Submitted, c.now), func(f *fault) bool { return f.verb == story.Break && j.fits(f.node) })
 	healthy := filter(c.workers(j), func(n *Node) bool { return n.IsNear(j.Owner) && !c.Suffered(n, j.Submitted, c.now) })
 	canAvoid := j.tries() > len(broken) && len(healthy) > 0 && j.ranks() == 1
-	failsAnywhere := j.Script.Has(program.Exit) || j.namedReturn() != ""
-	return len(broken) > 0 && (!canAvoid || failsAnywhere)
+	return len(broken) > 0 && (!canAvoid || j.mayFailAnywhere())
 }
+
+// mayFailAnywhere reports whether a job's own steps can make it fail.
+func (j *Job) mayFailAnywhere() bool { return j.Script.Has(program.Exit) || j.namedReturn() != "" }
 
 // isDetermined reports whether the manual says which files and output a job has.
 func (c *comparison) isDetermined() bool {
@@ -148,7 +149,7 @@ func (c *comparison) isDetermined() bool {
 	if hasSeveralRuns && (hasSentCheckpoint || c.result.Verdict == Canceled) {
 		return false
 	}
-	if j.ranks() > 1 && c.result.Verdict != Succeeded && (j.Script.Has(program.Exit) || j.namedReturn() != "") {
+	if j.ranks() > 1 && c.result.Verdict != Succeeded && j.mayFailAnywhere() {
 		return false // the first rank that fails stops the others
 	}
 	if j.Kind() == story.Each && c.result.Verdict == Canceled {
@@ -158,7 +159,8 @@ func (c *comparison) isDetermined() bool {
 		return true
 	}
 	first := j.Follows.outcome
-	return first.isPredictable() && !hasSentCheckpoint && (first.wasCalm || !hasSeveralRuns)
+	mayDifferByTask := hasSeveralRuns && !first.wasCalm
+	return first.isPredictable() && !hasSentCheckpoint && !mayDifferByTask
 }
 
 // compareCall checks a job of a Go function, whose tasks return their indexes.
@@ -172,7 +174,7 @@ func (c *comparison) compareCall() {
 	case r.Verdict == Succeeded && r.Output != want:
 		c.fail(WrongResult, nil, "its output is %q, want %q; %s", r.Output, want, r.Messages)
 	default:
-		c.outcome.start = program.Tree{}
+		c.outcome.start = start{isCertain: true}
 	}
 }
 
@@ -192,7 +194,9 @@ func (c *comparison) compareFiles(start start) {
 	}
 
 	hasRun := strings.Contains(c.result.Log, program.StepNote)
-	if c.result.Verdict == Failed && (!hasRun || c.mayHaveFailedMidway()) && !slices.ContainsFunc(predictions, func(p prediction) bool { return p.fails }) {
+	mustSucceed := !slices.ContainsFunc(predictions, func(p prediction) bool { return p.fails })
+	mayLackItsFile := hasRun && c.job.namedReturn() != "" && !c.job.Script.Has(program.Flaky) // the differences then say more
+	if c.result.Verdict == Failed && mustSucceed && !mayLackItsFile {
 		c.fail(WrongVerdict, nil, "it has failed: %s; %s", c.result.Error, c.result.Messages)
 		return
 	}
@@ -201,11 +205,6 @@ func (c *comparison) compareFiles(start start) {
 			c.fail(WrongResult, c.traitsOfSubject(start, d.subject), "%s; %s", d.text, c.result.Messages)
 		}
 	}
-}
-
-// mayHaveFailedMidway reports whether something other than the script's steps can explain a failure.
-func (c *comparison) mayHaveFailedMidway() bool {
-	return c.job.Script.Has(program.Flaky) || c.job.namedReturn() == ""
 }
 
 // accept finishes the checks of a result that matches a prediction.
@@ -219,7 +218,7 @@ func (c *comparison) accept(start start, p prediction) {
 			c.fail(UnnamedConflict, []string{"dependency"}, "the user and a dependency have changed %s", path)
 		}
 	}
-	c.outcome.start = start.files
+	c.outcome.start = start
 	c.outcome.prediction = p
 }
 
@@ -261,99 +260,4 @@ func (c *comparison) lastCheckpoint() (last int) {
 		}
 	}
 	return last
-}
-
-// difference is one in a file, or in the lines of output about one subject.
-type difference struct{ subject, text string }
-
-// wholeOutput is the subject of a difference in the order of lines, and what a warning calls the output.
-const wholeOutput = "standard output"
-
-func (c *comparison) differences(p prediction) (all []difference) {
-	r := c.result
-	if r.Verdict != Canceled {
-		all = outputDifferences(r.Output, p.output, c.job.ranks() > 1)
-	}
-
-	expected := program.Tree{}
-	for path := range p.returned {
-		expected[path] = path
-	}
-	for _, path := range pathsOf(r.Files, expected) {
-		got := r.Files[path]
-		want, isReturned := p.returned[path]
-		isHarmless := !isReturned && c.job.selects(path) && got == p.end[path]
-		if !isHarmless && !slices.Contains(want.versions, got) {
-			subject := taskPrefix.ReplaceAllString(path, "")
-			all = append(all, difference{subject, fmt.Sprintf("it returns %s as %q, want one of %q", path, got, want.versions)})
-		}
-	}
-	return all
-}
-
-var taskPrefix = regexp.MustCompile(`^task-\d+/`)
-
-func outputDifferences(got, want string, anyOrder bool) (all []difference) {
-	gotLines, wantLines := linesBySubject(got, anyOrder), linesBySubject(want, anyOrder)
-	for _, subject := range pathsOf(gotLines, wantLines) {
-		if gotLines[subject] != wantLines[subject] {
-			all = append(all, difference{subject, fmt.Sprintf("it prints %q, want %q", gotLines[subject], wantLines[subject])})
-		}
-	}
-	if len(all) == 0 && !anyOrder && got != want {
-		all = append(all, difference{wholeOutput, fmt.Sprintf("it prints %q, want %q", got, want)})
-	}
-	return all
-}
-
-func linesBySubject(output string, anyOrder bool) program.Tree {
-	lines := slices.Collect(strings.Lines(output))
-	if anyOrder {
-		slices.Sort(lines)
-	}
-	bySubject := program.Tree{}
-	for _, line := range lines {
-		subject, _, _ := strings.Cut(line, ": ")
-		bySubject[subject] += line
-	}
-	return bySubject
-}
-
-func isVariable(subject string) bool {
-	return subject == string(program.Print) || subject == string(program.Token)
-}
-
-// variableTraits describes a job that has printed the wrong value of a variable.
-func (j *Job) variableTraits() []string {
-	warnings := warningsIn(j.firstAttempt().Messages)
-	if strings.Contains(warnings, program.Variable) || strings.Contains(warnings, program.Credential) {
-		return []string{"variable", "with-warning"}
-	}
-	return []string{"variable"}
-}
-
-// isNamed reports whether a warning excuses a difference. None excuses a missing variable: a job that cannot have one
-// must be refused.
-func (c *comparison) isNamed(subject string) bool {
-	return strings.Contains(c.warnings, wholeOutput) || !isVariable(subject) && strings.Contains(c.warnings, subject)
-}
-
-// traitsOfSubject returns what is special about the file or the variable that differs.
-func (c *comparison) traitsOfSubject(start start, subject string) (traits []string) {
-	if isVariable(subject) {
-		return c.job.variableTraits()
-	}
-	if !c.job.selects(subject) {
-		traits = append(traits, "unreturned")
-	}
-	if subject == c.job.Op.Value(story.Replace) {
-		traits = append(traits, "replaced")
-	}
-	if trait := start.traits[subject]; trait != "" {
-		traits = append(traits, trait)
-	}
-	if c.result.Verdict == Canceled && len(c.result.Files) == 0 {
-		traits = append(traits, "no-files")
-	}
-	return traits
 }

@@ -52,8 +52,8 @@ func (p *player) checkStanding(kind story.Word) {
 	for _, j := range p.mesh.Jobs {
 		versions := p.versionsOf(j)
 		mayHaveEnded := slices.ContainsFunc(versions, func(v *model.Job) bool { return !v.Canceled.IsZero() })
-		isFirst := !j.Op.Has(story.Update)
-		if j.Kind() != kind || !isFirst || mayHaveEnded || !p.mesh.ServesAfter(j, time.Now()) {
+		isFirstOfKind := j.Kind() == kind && !j.Op.Has(story.Update)
+		if !isFirstOfKind || mayHaveEnded || !p.mesh.ServesAfter(j, time.Now()) {
 			continue
 		}
 

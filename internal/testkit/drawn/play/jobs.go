@@ -17,7 +17,8 @@ const startPatience = 10 * time.Second
 func (p *player) observer(j *model.Job) *model.Node {
 	for _, n := range slices.Concat([]*model.Node{j.Owner}, p.mesh.Nodes) {
 		mayCancel := n == j.Owner || !n.Has(story.Guest) && !n.Has(story.Release)
-		if mayCancel && n.IsNear(j.Owner) && p.mesh.Answers(n) && p.mesh.Lasting(n) != story.Cut {
+		isHealthy := p.mesh.Answers(n) && p.mesh.Lasting(n) != story.Cut
+		if mayCancel && isHealthy && n.IsNear(j.Owner) {
 			return n
 		}
 	}
@@ -145,7 +146,8 @@ func (p *player) watch(user *model.Node, j *model.Job) bool {
 		hasLostNode := p.mesh.Suffered(user, b.began, now, story.Kill, story.Stop, story.Freeze, story.Drain, story.Lose)
 		mayHaveChanged := !p.mesh.IsCalm(j.Submitted, now) && (!j.Canceled.IsZero() || p.wasAnyBroken(j))
 		isWrong := j.Verdict() != "" && (reply.Status == 0) != (j.Verdict() == model.Succeeded)
-		if isWrong && !hasLostNode && !mayHaveChanged && !j.Removed {
+		isExcused := hasLostNode || mayHaveChanged || j.Removed
+		if isWrong && !isExcused {
 			failure := p.mesh.Fail(model.WrongStatus, j, now, "it has %s, but job wait has the status %d: %s", j.Verdict(), reply.Status, reply.Stderr)
 			p.fail(failure.With(string(story.Watch), string(j.Verdict())))
 		}

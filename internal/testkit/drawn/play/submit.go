@@ -90,12 +90,15 @@ func (p *player) dropUnusableOptions(j *model.Job) {
 	}
 
 	after := p.mesh.Job(j.Op.Value(story.After))
-	if after != nil && after.Owner == j.Owner && after.ID != "" && !after.IsStanding() && !after.Removed {
+	if after != nil && after.Owner == j.Owner && canPrecede(after) {
 		j.After = after
 	} else {
 		j.Op = j.Op.Without(story.After)
 	}
 }
+
+// canPrecede reports whether another job can wait for a job.
+func canPrecede(j *model.Job) bool { return j.ID != "" && !j.IsStanding() && !j.Removed }
 
 // submit submits one job, and reports whether it may have been accepted.
 func (p *player) submit(j *model.Job) bool {
@@ -225,17 +228,22 @@ func (p *player) startMap(j *model.Job) {
 	}))
 }
 
+// isWorthRetrying waits for a job, and reports whether its own commands have then failed or were canceled.
+func (p *player) isWorthRetrying(j *model.Job) bool {
+	hasCommands := j.Kind() == story.Script || j.Kind() == story.Each
+	if !hasCommands || j.Op.Has(story.Retry) || j.Removed {
+		return false
+	}
+	if !p.conclude(j, patience) || j.Verdict() == model.Succeeded {
+		return false
+	}
+	return j.After == nil || !j.After.Removed && j.After.Verdict() == model.Succeeded
+}
+
 // retry repeats a job that has ended without success.
 func (p *player) retry(op story.Op) bool {
 	first := p.mesh.Job(op.Value(story.Of))
-	if first == nil || first.Op.Has(story.Retry) || first.Removed || p.mesh.Job(op.Target) != nil {
-		return false
-	}
-	hasCommands := first.Kind() == story.Script || first.Kind() == story.Each
-	if !hasCommands || !p.conclude(first, patience) || first.Verdict() == model.Succeeded {
-		return false
-	}
-	if first.After != nil && (first.After.Removed || first.After.Verdict() != model.Succeeded) {
+	if first == nil || p.mesh.Job(op.Target) != nil || !p.isWorthRetrying(first) {
 		return false
 	}
 

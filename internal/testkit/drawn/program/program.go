@@ -48,6 +48,9 @@ type Step struct {
 
 func (s Step) String() string { return strings.TrimSpace(string(s.Verb) + " " + s.Arg) }
 
+// Writes reports whether the step gives a file a new content.
+func (s Step) Writes() bool { return s.Verb == Write || s.Verb == Append }
+
 // duration returns how long the step takes.
 func (s Step) duration() time.Duration {
 	switch s.Verb {
@@ -135,12 +138,17 @@ func (s Script) Duration() (d time.Duration) {
 	return d
 }
 
-// Fixed returns the script without its failures. The steps keep their numbers, so its checkpoints stay valid.
+// Fixed returns the script without its failure, and without the damage of a write just before that. The steps keep
+// their numbers, so its checkpoints stay valid.
 func (s Script) Fixed() Script {
 	s.Steps = slices.Clone(s.Steps)
 	for i := range s.Steps {
-		if s.Steps[i].Verb == Exit {
-			s.Steps[i].Verb = Pass
+		if s.Steps[i].Verb != Exit {
+			continue
+		}
+		s.Steps[i] = Step{Verb: Pass}
+		if i > 0 && s.Steps[i-1].Writes() {
+			s.Steps[i-1] = Step{Verb: Pass}
 		}
 	}
 	return s

@@ -46,21 +46,25 @@ var topics = [][]Word{
 		[]Word{Project, File, Return, After, Wait, Each, Again, Retry, Fixed, Replace, Edit, Delete, Rename, Fetch},
 		stepWords(program.Read, program.Write, program.Append, program.Remove, program.Exit),
 	),
-	// What does a later run get of an earlier one?
+	// What does a retry get of a failed run?
 	slices.Concat(
-		[]Word{Project, Return, OwnCheckpoint, Array, Tries, Again, Retry, Fixed, Replace, Resume, Fetch},
+		[]Word{Project, Retry, Fixed, Replace, Resume, Fetch},
 		stepWords(program.Read, program.Append, program.Checkpoint, program.Exit),
+	),
+	// What does a job get of an earlier one?
+	slices.Concat(
+		[]Word{Project, OwnCheckpoint, Array, After, Again, Fetch, Edit},
+		stepWords(program.Read, program.Append, program.Checkpoint),
 	),
 	// What does an interrupted run leave?
 	slices.Concat(
 		[]Word{Return, Preemptible, Crowd, Cancel, Kill, Pause},
 		stepWords(program.Read, program.Write, program.Append, program.Checkpoint, program.Sleep),
 	),
-	// When and where does a task run, and what does its failure mean?
-	slices.Concat(
-		[]Word{Slots, Call, Copies, Array, Priority, Tries, Break},
-		stepWords(program.Sleep, program.Flaky),
-	),
+	// When does a task run?
+	slices.Concat([]Word{Call, Copies, Priority}, stepWords(program.Sleep)),
+	// What does a task's failure mean?
+	slices.Concat([]Word{Call, Array, Tries, Break}, stepWords(program.Sleep, program.Flaky)),
 	// What happens while members come and go?
 	slices.Concat(
 		[]Word{Guest, Laptop, Far, Service, ProjectAll, On, Watch, Stop, Kill, Cut, Join, Drain},
@@ -68,7 +72,7 @@ var topics = [][]Word{
 	),
 }
 
-const topicShare = 0.8
+const topicShare = 0.9
 
 // generator draws one story. It knows what it has drawn, but not what comes of it.
 type generator struct {
@@ -108,12 +112,13 @@ func Draw(d Driver, seed uint64) Story {
 
 func (g *generator) enable(features []Word) {
 	topic := pick(g, topics)
-	density := pick(g, []float64{0.05, 0.15, 0.15, 0.5})
+	density := pick(g, []float64{0.03, 0.1, 0.1, 0.4})
 	if topic == nil {
 		density = 0.6
 	}
 	for _, feature := range features {
-		if feature == Script || g.chance(density) || slices.Contains(topic, feature) && g.chance(topicShare) {
+		isFavored := slices.Contains(topic, feature) && g.chance(topicShare)
+		if feature == Script || isFavored || g.chance(density) {
 			g.enabled = append(g.enabled, feature)
 		}
 	}
@@ -128,7 +133,11 @@ func (g *generator) drawFiles() {
 }
 
 func (g *generator) drawNodes() {
-	for i := range pick(g, g.size.nodes) {
+	count := pick(g, g.size.nodes)
+	if !slices.ContainsFunc(slices.Concat(faults, []Word{Guest, Far}), g.has) { // further nodes would only cost time
+		count = min(count, g.size.nodes[0]+1)
+	}
+	for i := range count {
 		op := g.drawNode(i)
 		g.add(op)
 		if op.Has(Late) {

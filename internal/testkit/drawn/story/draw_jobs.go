@@ -14,7 +14,7 @@ const (
 )
 
 // optionShares says how often a job has an enabled option, where that is not a third of the time.
-var optionShares = map[Word]float64{Project: 0.6, ProjectAll: 0.5, File: 0.5, After: 0.5, Wait: 0.25, Ranks: 0.2, Preemptible: 0.6, Return: 0.4, Tries: 0.5, Array: 0.3}
+var optionShares = map[Word]float64{Project: 0.6, ProjectAll: 0.5, File: 0.5, After: 0.5, Wait: 0.25, Ranks: 0.2, Preemptible: 0.6, Return: 0.4, Tries: 0.5, Array: 0.4, OwnCheckpoint: 0.5}
 
 func (g *generator) drawJob() {
 	kind, ok := g.pickEnabled([]Word{Script, Script, Script, Script, Call, Call, Call, Service, Service, Schedule, Each, Map})
@@ -70,9 +70,7 @@ func (g *generator) drawValue(option Word, job Op) (value string, fits bool) {
 		return pick(g, g.files), true
 	case Return:
 		file := pick(g, g.files)
-		isWritten := slices.ContainsFunc(job.Steps, func(s program.Step) bool {
-			return s.Arg == file && (s.Verb == program.Write || s.Verb == program.Append)
-		})
+		isWritten := slices.ContainsFunc(job.Steps, func(s program.Step) bool { return s.Arg == file && s.Writes() })
 		if g.chance(0.3) || !isWritten && g.chance(0.8) {
 			return ".", true
 		}
@@ -126,7 +124,7 @@ func (g *generator) drawSteps(kind Word) (drawn []program.Step) {
 	}
 
 	for _, verb := range failures {
-		if slices.Contains(takes[kind], verb) && g.maybe(verb, 0.4) {
+		if slices.Contains(takes[kind], verb) && g.maybe(verb, 0.5) {
 			at := len(drawn) - g.rand.IntN(len(drawn)/2+1)
 			drawn = slices.Insert(drawn, at, program.Step{Verb: program.Verb(verb)})
 		}
@@ -181,17 +179,18 @@ func (g *generator) canFollow(verb Word, first Op) bool {
 
 	isCanceled := slices.ContainsFunc(g.story, func(op Op) bool { return op.Verb == Cancel && op.Target == first.Target })
 	mayFail := isCanceled || slices.Contains(first.Words(), Word(program.Exit))
-	return (first.Verb == Script || first.Verb == Each) && !first.Has(Of) && mayFail
+	hasCommands := first.Verb == Script || first.Verb == Each
+	return hasCommands && !first.Has(Of) && mayFail
 }
 
 func (g *generator) drawRetryOptions(op Op) Op {
 	if g.maybe(Fixed, 0.7) {
 		op = op.With(Fixed, "")
 	}
-	if g.maybe(Replace, 0.5) {
+	if g.maybe(Replace, 0.6) {
 		op = op.With(Replace, pick(g, g.files))
 	}
-	if g.maybe(Resume, 0.5) {
+	if g.maybe(Resume, 0.6) {
 		op = op.With(Resume, "")
 	}
 	return op

@@ -18,7 +18,7 @@ const (
 	Far     Word = "far"     // it is in a second region
 	GPUs    Word = "gpus"    // it has a GPU
 	Quota   Word = "quota"   // its store is small
-	Late    Word = "late"    // it is no member before its Join
+	Late    Word = "late"    // it is not a member until its Join
 	Sandbox Word = "sandbox" // it confines commands
 	Release Word = "release" // it runs the latest release, and no user works there
 )
@@ -98,7 +98,7 @@ const (
 	Recover Word = "recover"
 )
 
-// Options that say whom or what an operation concerns.
+// Options that name the other parties of an operation.
 const (
 	By Word = "by" // =NODE, where the user works; default: the job's submitter, or the first node
 	Of Word = "of" // =JOB

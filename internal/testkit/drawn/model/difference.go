@@ -1,0 +1,106 @@
+package model
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/meshnode/meshnode/internal/testkit/drawn/program"
+	"github.com/meshnode/meshnode/internal/testkit/drawn/story"
+)
+
+// difference is one in a file, or in the lines of output about one subject.
+type difference struct{ subject, text string }
+
+// wholeOutput is the subject of a difference in the order of lines, and what a warning calls the output.
+const wholeOutput = "standard output"
+
+func (c *comparison) differences(p prediction) (all []difference) {
+	r := c.result
+	if r.Verdict != Canceled {
+		all = outputDifferences(r.Output, p.output, c.job.ranks() > 1)
+	}
+
+	expected := program.Tree{}
+	for path := range p.returned {
+		expected[path] = path
+	}
+	for _, path := range pathsOf(r.Files, expected) {
+		got := r.Files[path]
+		want, isReturned := p.returned[path]
+		isHarmless := !isReturned && c.job.selects(path) && got == p.end[path]
+		if !isHarmless && !slices.Contains(want.versions, got) {
+			subject := taskPrefix.ReplaceAllString(path, "")
+			all = append(all, difference{subject, fmt.Sprintf("it returns %s as %q, want one of %q", path, got, want.versions)})
+		}
+	}
+	return all
+}
+
+var taskPrefix = regexp.MustCompile(`^task-\d+/`)
+
+func outputDifferences(got, want string, anyOrder bool) (all []difference) {
+	gotLines, wantLines := linesBySubject(got, anyOrder), linesBySubject(want, anyOrder)
+	for _, subject := range pathsOf(gotLines, wantLines) {
+		if gotLines[subject] != wantLines[subject] {
+			all = append(all, difference{subject, fmt.Sprintf("it prints %q, want %q", gotLines[subject], wantLines[subject])})
+		}
+	}
+	if len(all) == 0 && !anyOrder && got != want {
+		all = append(all, difference{wholeOutput, fmt.Sprintf("it prints %q, want %q", got, want)})
+	}
+	return all
+}
+
+func linesBySubject(output string, anyOrder bool) program.Tree {
+	lines := slices.Collect(strings.Lines(output))
+	if anyOrder {
+		slices.Sort(lines)
+	}
+	bySubject := program.Tree{}
+	for _, line := range lines {
+		subject, _, _ := strings.Cut(line, ": ")
+		bySubject[subject] += line
+	}
+	return bySubject
+}
+
+func isVariable(subject string) bool {
+	return subject == string(program.Print) || subject == string(program.Token)
+}
+
+// variableTraits describes a job that has printed the wrong value of a variable.
+func (j *Job) variableTraits() []string {
+	warnings := warningsIn(j.firstAttempt().Messages)
+	if strings.Contains(warnings, program.Variable) || strings.Contains(warnings, program.Credential) {
+		return []string{"variable", "with-warning"}
+	}
+	return []string{"variable"}
+}
+
+// isNamed reports whether a warning excuses a difference. None excuses a missing variable: a job that cannot have one
+// must be refused.
+func (c *comparison) isNamed(subject string) bool {
+	return strings.Contains(c.warnings, wholeOutput) || !isVariable(subject) && strings.Contains(c.warnings, subject)
+}
+
+// traitsOfSubject returns what is special about the file or the variable that differs.
+func (c *comparison) traitsOfSubject(start start, subject string) (traits []string) {
+	if isVariable(subject) {
+		return c.job.variableTraits()
+	}
+	if !c.job.selects(subject) {
+		traits = append(traits, "unreturned")
+	}
+	if subject == c.job.Op.Value(story.Replace) {
+		traits = append(traits, "replaced")
+	}
+	if trait := start.traits[subject]; trait != "" {
+		traits = append(traits, trait)
+	}
+	if c.result.Verdict == Canceled && len(c.result.Files) == 0 {
+		traits = append(traits, "no-files")
+	}
+	return traits
+}
