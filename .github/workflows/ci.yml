@@ -19,7 +19,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix: # one machine each
-        part: [lint, test, e2e, simulate, python, demo]
+        part: [lint, test, e2e, simulate, drawn, python, demo]
     steps:
       - uses: actions/checkout@v4
       - uses: actions/setup-go@v5

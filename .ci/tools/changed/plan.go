@@ -144,6 +144,9 @@ func (p plan) addSource(file string) {
 	if p.links("scheduler", owner) {
 		p.add(step, "simulate")
 	}
+	if p.links("node/script", owner) { // the nodes, and the client's steps with files
+		p.add(step, "drawn")
+	}
 	if p.links("internal/cli/demo", owner) || p.links("examples/embed", owner) {
 		p.add(step, "demo")
 	}
@@ -163,6 +166,9 @@ func (p plan) addGoTest(file string) {
 	}
 	if matches("scheduler", dir) {
 		p.add(step, "simulate")
+	}
+	if strings.Contains(file, "drawn") {
+		p.add(step, "drawn")
 	}
 	if !p.hasE2ETag(file) {
 		p.add(quick, dir)
