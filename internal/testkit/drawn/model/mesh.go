@@ -83,8 +83,7 @@ func (m *Mesh) Members() []*Node { return filter(m.Nodes, func(n *Node) bool { r
 func (m *Mesh) Allows(verb story.Word, n *Node, now time.Time) bool {
 	if verb == story.Join {
 		hasJoined := slices.ContainsFunc(m.faults, func(f *fault) bool { return f.node == n })
-		hasInviter := slices.ContainsFunc(m.Members(), func(other *Node) bool { return other.isServer() && m.Lasting(other) == "" })
-		return n.Has(story.Late) && !hasJoined && hasInviter
+		return n.Has(story.Late) && !hasJoined && m.canInvite()
 	}
 	if !n.IsMember || m.Lasting(n) != "" {
 		return false
@@ -100,6 +99,13 @@ func (m *Mesh) Allows(verb story.Word, n *Node, now time.Time) bool {
 		return n.Slots() > 0
 	}
 	return true
+}
+
+// canInvite reports whether a server runs, and a new node can reach whichever running node invites it.
+func (m *Mesh) canInvite() bool {
+	isSilence := func(verb story.Word) bool { return verb == story.Cut || verb == story.Freeze || verb == story.Suspend }
+	hasServer := slices.ContainsFunc(m.Nodes, func(n *Node) bool { return n.isServer() && m.Answers(n) })
+	return hasServer && !slices.ContainsFunc(m.LastingFaults(), isSilence)
 }
 
 // Begin records that a fault has begun. It lasts until End.
