@@ -88,7 +88,7 @@ func TestResumeKeepsTheCommandsOwnEdits(t *testing.T) {
 	resume("", "a b")
 }
 
-func TestNamedCloneIsUpdated(t *testing.T) {
+func TestOwnCloneIsUpdated(t *testing.T) {
 	a := newMachine(t).start("a", "--allow-exec")
 	dir := t.TempDir()
 	clone := func(head string) string { return "mkdir -p clone/.git; printf " + head + " >clone/.git/HEAD" }
@@ -104,10 +104,11 @@ func TestNamedCloneIsUpdated(t *testing.T) {
 	wantHead("2")
 	a.expect(dir, 0, "", "each", "--return", "clone", clone("{}"), ":::", "3")
 	wantHead("3")
-	for _, pattern := range []string{".", "clone/*"} {
-		a.expect(dir, 0, "are protected", "submit", "--wait", "--return", pattern, "--", clone("4"))
-		wantHead("3")
-	}
+	a.expect(dir, 0, "", "each", "--return", "clo*", clone("{}"), ":::", "pattern")
+	wantHead("pattern")
+	write(t, filepath.Join(dir, ".env"), "mine")
+	a.expect(dir, 0, "left .env unchanged", "submit", "--wait", "--return", ".", "--", clone("4")+"; echo new >.env")
+	wantHead("4")
 
 	write(t, filepath.Join(dir, "head"), "")
 	job := a.expect(dir, 0, "", "submit", "--file", "head", "--return", "clone", "--", "test -s head || exit; "+clone(`"$(cat head)"`))

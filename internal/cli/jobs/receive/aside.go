@@ -39,18 +39,23 @@ func (r *Receiver) protectedPart(task *byContent) protectedEntry {
 		c.isHandedOver = func(relative string, kind protection) bool {
 			return r.isHandedOver(task.neighbor(relative), kind)
 		}
+		c.ownsSubdirs = func() bool { return !r.hasSamePaths(task.Inputs) }
+		c.isStale = func() bool { return r.hasSamePaths(task.Inputs) && !task.file.Folder && task.isEdited() }
 	}
 	return r.check(c)
 }
 
+func (r *Receiver) hasSamePaths(inputs Inputs) bool { return r.Project || inputs.HasSamePaths() }
+
 // isHandedOver reports whether the user's own job was sent a protected entry, or was asked to return it by name.
+// The latter does not count for a job with the same paths.
 func (r *Receiver) isHandedOver(entry *byContent, kind protection) bool {
 	isProject, err := entry.Inputs.IsProject()
 	if err != nil {
 		return false
 	}
 	isProject = isProject || r.Project
-	if !isProject && entry.Inputs.Returns(entry.reportedName()) {
+	if !r.hasSamePaths(entry.Inputs) && entry.Inputs.Returns(entry.reportedName()) {
 		return true
 	}
 
@@ -100,9 +105,10 @@ func (r *Receiver) isOfProject(f shellcmd.File, inputs Inputs) bool {
 // that would have made no difference.
 func (r *Receiver) createProtected(f shellcmd.File, to, tag string, entry protectedEntry) (*pendingFile, error) {
 	// Even git status rewrites the index, and creates empty directories.
-	isIndex := filepath.Base(to) == "index" && f.New == 0
-	isIncidental := entry.kind == repository && (isIndex || f.Folder)
-	if isIncidental || isAlreadySo(f, to) {
+	isRewrittenIndex := filepath.Base(to) == "index" && (f.New == 0 || exists(to))
+	isIncidental := entry.kind == repository && (isRewrittenIndex || f.Folder)
+	hasContent := f.IsRegular() && !f.Removed // Python's pieces need a file to go to
+	if isIncidental && !hasContent || isAlreadySo(f, to) {
 		return nil, nil
 	}
 	if f.Removed {
@@ -119,7 +125,7 @@ func (r *Receiver) createProtected(f shellcmd.File, to, tag string, entry protec
 		return nil, err
 	}
 	p.redirect = func() (string, error) {
-		if disk.SameContent(p.temp, to) {
+		if isIncidental || disk.SameContent(p.temp, to) {
 			return "", nil
 		}
 		aside, err := r.prepareAside(f, to, r.withhold(f, to, entry))

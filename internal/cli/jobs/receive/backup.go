@@ -1,7 +1,6 @@
 package receive
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -17,10 +16,26 @@ import (
 // maxBase leaves room in a file's name for what tells its versions apart.
 const maxBase = 200
 
-// backupDir returns the path from r.Dir to the backups of this Receiver.
+// backupDir returns the path from r.Dir to the backups of this Receiver. No earlier one has used it.
 func (r *Receiver) backupDir() string {
-	r.backups = cmp.Or(r.backups, filepath.Join(bundle.BackupDir, time.Now().Format("20060102-150405")))
+	if r.backups == "" {
+		r.backups = r.unusedBackupDir(time.Now())
+	}
 	return r.backups
+}
+
+// unusedBackupDir returns a path that is named after a time, with a number if that second already has backups.
+func (r *Receiver) unusedBackupDir(now time.Time) string {
+	first := filepath.Join(bundle.BackupDir, now.Format("20060102-150405"))
+	isUsed := func(name string) bool {
+		dir := filepath.Join(r.Dir, name)
+		return exists(dir) || exists(dir+replacedSuffix)
+	}
+	name := first
+	for n := 2; isUsed(name); n++ {
+		name = fmt.Sprintf("%s.%03d", first, n) // pruneBefore sorts the names
+	}
+	return name
 }
 
 // makeBackupDir creates the directory of one Receiver's backups, or its asideDir. It is private, because they

@@ -52,6 +52,7 @@ type expiredInputs struct{}
 
 func (expiredInputs) Find(string) (*Original, error)     { return nil, fs.ErrNotExist }
 func (expiredInputs) Returns(string) bool                { return false }
+func (expiredInputs) HasSamePaths() bool                 { return true }
 func (expiredInputs) IsProject() (bool, error)           { return false, fs.ErrNotExist }
 func (expiredInputs) Earlier(string) iter.Seq[*Original] { return slices.Values([]*Original{}) }
 func (expiredInputs) RetriedCheckpoint() string          { return "" }

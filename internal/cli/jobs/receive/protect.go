@@ -15,7 +15,7 @@ import (
 
 // A job never changes a repository, a .env or an environment that was here before the Receiver, unless the user
 // has handed that entry to the job. A new .git in a used directory of a repository counts as a change, because Git
-// would obey it there.
+// would obey it there. The user's own job without the same paths is handed all subdirectories of Receiver.Dir.
 //
 // Only the local disk and the user's own choices decide. Another member's job may claim any inputs, and a worker
 // may put anything in a report, so neither can lift the protection. Every change passes guard.check.
@@ -45,25 +45,34 @@ type change struct {
 	// isHandedOver reports whether the user has handed a protected entry to the job. It gets the path from the
 	// changed entry to the protected one. It is nil if the job is not the user's own.
 	isHandedOver func(relative string, kind protection) bool
+	// ownsSubdirs reports whether the job may change all that is in subdirectories. It may be nil.
+	ownsSubdirs func() bool
+	// isStale reports whether a local edit keeps this change out of an entry that was handed over. It may be nil.
+	isStale func() bool
 }
 
 // guard remembers what the disk had before a Receiver first changed each path. Its keys are absolute paths.
 type guard struct {
-	dir     string          // Receiver.Dir
-	names   *filetree.Names // tells which names the disk takes for one
-	workDir string          // has no links
+	dir     string            // Receiver.Dir
+	names   *filetree.Names   // tells which names the disk takes for one
+	workDir string            // has no links
+	targets map[string]string // where the .git and the .env files of dir lead, if they are links
 
-	open    map[string]bool // the paths that jobs may change
-	wasUsed map[string]bool // those of them that were directories with entries
-	wasNew  map[string]bool // those of them that did not exist
+	open    map[string]bool       // the paths that jobs may change
+	wasUsed map[string]bool       // those of them that were directories with entries
+	wasNew  map[string]bool       // those of them that did not exist
+	handed  map[string]protection // those of them that were handed over
 }
 
 func newGuard(dir string, names *filetree.Names) *guard {
 	workDir, _ := physical(".") // without one, relative paths cannot be written either
-	return &guard{
+	g := &guard{
 		dir: dir, names: names, workDir: workDir,
 		open: map[string]bool{}, wasUsed: map[string]bool{}, wasNew: map[string]bool{},
+		handed: map[string]protection{},
 	}
+	g.targets = linkTargets(g.absolute(dir))
+	return g
 }
 
 // check returns the outermost protected entry that a change would touch. Call it before the change.
@@ -112,22 +121,38 @@ func (g *guard) routes(c change) []string {
 
 // protects returns the protection of one path, without that of its parents.
 func (g *guard) protects(name string, c change) protection {
-	if g.open[name] {
-		return unprotected
+	if !g.open[name] {
+		if kind := g.kindOf(name); kind != unprotected && !g.holdsDir(name) {
+			if !g.isAllowed(name, kind, c) {
+				return kind
+			}
+			g.handed[name] = kind
+		}
+		g.open[name] = true
+		g.wasNew[name] = !exists(name)
+		g.wasUsed[name] = hasEntries(name)
 	}
-	if kind := g.kindOf(name); kind != unprotected && !g.isAllowed(name, kind, c) {
+
+	if kind := g.handed[name]; kind != unprotected && c.isStale != nil && c.isStale() {
 		return kind
 	}
-	g.open[name] = true
-	g.wasNew[name] = !exists(name)
-	g.wasUsed[name] = hasEntries(name)
 	return unprotected
+}
+
+// holdsDir reports whether an entry is g.dir or one of its parents, which the user has chosen.
+func (g *guard) holdsDir(entry string) bool {
+	return slices.ContainsFunc(lineage(g.absolute(g.dir)), func(name string) bool { return isSameEntry(name, entry) })
 }
 
 // kindOf classifies a path by what the disk has now.
 func (g *guard) kindOf(name string) protection {
 	name = g.respell(name)
 	isGit := filepath.Base(name) == gitName
+	info, err := os.Stat(name)
+	isDir := err == nil && info.IsDir()
+	if !isDir && g.isTarget(name) {
+		return dotenv
+	}
 	if !exists(name) {
 		if dir := filepath.Dir(name); isGit && g.wasUsed[dir] && g.isInRepository(dir) {
 			return repository
@@ -135,8 +160,6 @@ func (g *guard) kindOf(name string) protection {
 		return unprotected
 	}
 
-	info, err := os.Stat(name)
-	isDir := err == nil && info.IsDir()
 	switch {
 	case isGit, isDir && isGitDir(name):
 		return repository
@@ -152,7 +175,7 @@ func (g *guard) kindOf(name string) protection {
 func (g *guard) respell(name string) string {
 	dir, base := filepath.Split(name)
 	usual := filetree.FoldKey(base)
-	if usual == base || usual != gitName && !bundle.IsSecretsFile(usual) {
+	if usual == base || !isProtectedName(usual) {
 		return name
 	}
 	if isOne, err := g.names.AreOne(name, dir+usual); isOne || err != nil {
@@ -172,8 +195,7 @@ func (g *guard) isInRepository(dir string) bool {
 // isAllowed reports whether the user has chosen to let a job change a protected entry. The user must have named
 // that very entry, because an earlier job may have returned a link to it.
 func (g *guard) isAllowed(entry string, kind protection, c change) bool {
-	isEntry := func(name string) bool { return name == entry || isSameEntry(name, entry) }
-	if slices.ContainsFunc(lineage(g.absolute(g.dir)), isEntry) {
+	if c.ownsSubdirs != nil && g.isInSubdir(entry) && c.ownsSubdirs() {
 		return true
 	}
 	if c.isHandedOver == nil {
@@ -184,7 +206,7 @@ func (g *guard) isAllowed(entry string, kind protection, c change) bool {
 	for _, name := range append(lineage(to), entry) {
 		relative, _ := filepath.Rel(to, name) // both are absolute
 		isRelated := strings.HasPrefix(to, name+"/") || filepath.IsLocal(relative)
-		if isRelated && isEntry(name) {
+		if isRelated && isSameEntry(name, entry) {
 			return c.isHandedOver(relative, kind)
 		}
 	}
@@ -225,7 +247,7 @@ func exists(name string) bool {
 func isSameEntry(a, b string) bool {
 	first, _ := os.Lstat(a) // SameFile accepts nil
 	second, _ := os.Lstat(b)
-	return os.SameFile(first, second)
+	return a == b || os.SameFile(first, second)
 }
 
 // hasEntries reports whether a path leads to a directory that is not known to be empty.

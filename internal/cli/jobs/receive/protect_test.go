@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 )
@@ -19,10 +20,12 @@ import (
 type claims struct {
 	sent, named []string
 	project     bool
+	slurm       bool
 	checkpoint  string // it also claims that an earlier job has returned all of that
 }
 
 func (c claims) IsProject() (bool, error)  { return c.project, nil }
+func (c claims) HasSamePaths() bool        { return c.project || c.slurm }
 func (c claims) Returns(name string) bool  { return slices.Contains(c.named, name) }
 func (c claims) RetriedCheckpoint() string { return c.checkpoint }
 
@@ -135,8 +138,39 @@ var protectionCases = map[string]protectionCase{
 		returned: []shellcmd.File{{Name: ".env"}, {Name: ".git/HEAD"}, {Name: "venv/a", New: 1}}, aside: ".env .git/HEAD venv/a",
 	},
 	"the claims of a worker": {
-		setup: allKinds, own: true, returned: []shellcmd.File{{Name: ".git/a", New: 1}, {Name: "venv/a", New: 1}}, aside: ".git/a venv/a",
+		setup: allKinds, own: true, returned: []shellcmd.File{{Name: ".env"}, {Name: ".git/a", New: 1}}, aside: ".env .git/a",
 	},
+	"the user's job in subdirectories": {
+		setup: allKinds + " run/.git/HEAD src/a", own: true, onlyCommands: true,
+		returned: fresh(".env", ".git/a", "run/.git/a", "src/.git/HEAD", "venv/a"),
+		written:  "run/.git/a src/.git/HEAD venv/a", aside: ".env .git/a",
+	},
+	"the user's job, with links out of subdirectories": {
+		setup: allKinds + " run/a; ln -s . self; ln -s ../.git run/.git", own: true, folds: true,
+		returned: fresh(".ENV", "run/.git/a", "self/.git/b"), aside: ".ENV run/.git/a self/.git/b",
+	},
+	"the user's job, with links to subdirectories": {
+		setup: "put cfg/dev store/HEAD store/commondir; ln -s cfg/dev .env; ln -s store .git", own: true,
+		returned: fresh("cfg/dev", "store/a"), aside: "cfg/dev store/a",
+	},
+	"the target of a .env": {
+		setup: "put cfg/dev; ln -s cfg/dev .env; ln -s cfg/missing .env.local", returned: fresh("cfg/dev", "cfg/missing", "cfg/other"),
+		written: "cfg/other", aside: "cfg/dev cfg/missing",
+	},
+	"the target of a .env that was sent": {
+		setup: "put cfg/dev; ln -s cfg/dev .env", own: true, job: claims{sent: sentItems}, onlyCommands: true,
+		returned: []shellcmd.File{{Name: ".env"}}, written: "cfg/dev",
+	},
+	"a target that is an environment": {setup: "put pyvenv.cfg", returned: fresh("bin/a"), written: "bin/a"},
+	"named by a Slurm script": {
+		setup: allKinds + " run/.git/HEAD", own: true, job: claims{named: append([]string{"run/.git"}, sentItems...), slurm: true},
+		returned: fresh(".env", ".git/a", "run/.git/a", "venv/a"), aside: ".env .git/a run/.git/a venv/a",
+	},
+	"sent to a Slurm script, and edited since": {
+		setup: allKinds + "; echo edited | tee .env >.git/HEAD", own: true, job: claims{sent: sentItems, slurm: true}, onlyCommands: true,
+		returned: []shellcmd.File{{Name: ".env"}, {Name: ".git/a", New: 1}, {Name: ".git/HEAD"}}, written: ".git/a", aside: ".env .git/HEAD",
+	},
+	"a clone whose index was rewritten here": {setup: "put clone/.git/index", returned: fresh("clone/.git/index")},
 	"sent by the user": {
 		setup: allKinds, own: true, job: claims{sent: sentItems}, onlyCommands: true,
 		returned: []shellcmd.File{{Name: ".env"}, {Name: ".git/a", New: 1}, {Name: "venv/a", New: 1}}, written: ".env .git/a venv/a",
@@ -145,16 +179,12 @@ var protectionCases = map[string]protectionCase{
 		setup: allKinds, own: true, job: claims{named: sentItems}, onlyCommands: true,
 		returned: fresh(".git/a", "venv/a"), written: ".git/a venv/a",
 	},
-	"a named clone beside the user's repository": {
-		setup: allKinds + " clone/.git/HEAD", own: true, job: claims{named: []string{"clone/.git"}}, onlyCommands: true,
-		returned: fresh(".git/a", "clone/.git/a"), written: "clone/.git/a", aside: ".git/a",
-	},
 	"named by a project": {
 		setup: allKinds, own: true, job: claims{named: sentItems, project: true},
 		returned: fresh(".env", ".git/a", "venv/a"), aside: ".env .git/a venv/a",
 	},
-	"a named link into an environment": {
-		setup: allKinds + "; mkdir venv/bin; ln -s venv/bin out", own: true, job: claims{named: []string{"out"}},
+	"a named link into a repository": {
+		setup: allKinds + "; mkdir .git/hooks; ln -s .git/hooks out", own: true, job: claims{named: []string{"out"}},
 		returned: fresh("out/a"), aside: "out/a",
 	},
 	"a project's repository": {
@@ -189,6 +219,22 @@ func TestProtectedEntries(t *testing.T) {
 				c.verify(t, top, &s.Receiver, func() string { return c.serve(t, s) })
 			})
 		}
+	}
+}
+
+func TestCommandsOfOneSecondShareNoBackups(t *testing.T) {
+	r := &Receiver{Dir: t.TempDir()}
+	now := time.Now()
+	last := ""
+	for _, suffix := range []string{"", replacedSuffix, "", ""} {
+		name := r.unusedBackupDir(now)
+		if name+replacedSuffix <= last+replacedSuffix {
+			t.Errorf("%s follows %s", name, last)
+		}
+		if err := makeBackupDir(filepath.Join(r.Dir, name+suffix)); err != nil {
+			t.Fatal(err)
+		}
+		last = name
 	}
 }
 

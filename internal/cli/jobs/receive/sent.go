@@ -15,6 +15,8 @@ type Inputs interface {
 	Find(reported string) (*Original, error)
 	// IsProject reports whether the task ran in a project. A report does not tell that from a Slurm script.
 	IsProject() (bool, error)
+	// HasSamePaths reports whether the task had the submitter's paths, as a project does, or that is unknown.
+	HasSamePaths() bool
 	// Returns reports whether a --return names a reported entry, a path in it, or a directory above it. Wildcards
 	// name nothing, and neither does a directory that holds the working directory.
 	Returns(reported string) bool

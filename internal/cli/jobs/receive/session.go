@@ -125,7 +125,7 @@ func (s *session) apply(w *writer, q *request, data []byte) error {
 	if err := s.checkPath(f, to); err != nil {
 		return err
 	}
-	if entry := s.check(change{f, to, w.gotDotenv(q, to)}); entry.kind != unprotected {
+	if entry := s.check(change{file: f, to: to, isHandedOver: w.gotDotenv(q, to)}); entry.kind != unprotected {
 		return s.applyProtected(w, q, data, f, entry)
 	}
 	switch q.Action {
@@ -171,7 +171,7 @@ func (w *writer) gotDotenv(q *request, to string) func(string, protection) bool 
 // applyProtected is like apply for the first piece of a change that would touch a protected entry.
 func (s *session) applyProtected(w *writer, q *request, data []byte, f shellcmd.File, entry protectedEntry) (err error) {
 	f.Attrs = &shellcmd.Attrs{Perm: q.Mode | 0o600}
-	f.New = 1 // no file may be skipped, because more pieces can follow
+	f.New = 1 // a Python program does not tell what the task had
 	w.pending, err = s.createProtected(f, filepath.Join(s.Dir, f.Name), rand.Text(), entry)
 	if err != nil || w.pending == nil {
 		return err

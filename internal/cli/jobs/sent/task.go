@@ -55,6 +55,12 @@ func (t *Task) IsProject() (bool, error) {
 	return len(places) > 0 && !isSlurmOnly, nil
 }
 
+// HasSamePaths implements receive.Inputs.
+func (t *Task) HasSamePaths() bool {
+	_, err := t.open()
+	return err != nil || len(t.command.Places) > 0
+}
+
 // Returns implements receive.Inputs.
 func (t *Task) Returns(reported string) bool {
 	if _, err := t.open(); err != nil {

@@ -23,6 +23,9 @@ func TestIsProject(t *testing.T) {
 		if got, err := task.IsProject(); got != tt.want || err != nil {
 			t.Errorf("%s: got %t, %v", name, got, err)
 		}
+		if got := task.HasSamePaths(); got != (name != "plain script") {
+			t.Errorf("%s: HasSamePaths returned %t", name, got)
+		}
 	}
 }
 
