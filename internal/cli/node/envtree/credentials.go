@@ -3,9 +3,13 @@ package envtree
 import (
 	"os"
 	"path/filepath"
+	"regexp"
+	"slices"
 	"strings"
 
+	"github.com/meshnode/meshnode/internal/exec/secret"
 	"github.com/meshnode/meshnode/internal/frontend/parallel/bundle"
+	"github.com/meshnode/meshnode/internal/sys/disk"
 )
 
 // Every member can read an environment that is sent. Its settings therefore follow the rule for a project's files.
@@ -21,6 +25,37 @@ func (s *scanner) isCredential(name string) bool {
 	path := filepath.Join(s.real, name)
 	info, err := os.Stat(path)
 	return err == nil && bundle.IsCredential(path, info)
+}
+
+// maxScriptBytes bounds how much of an activation script is examined.
+const maxScriptBytes = 1 << 20
+
+// assignment matches NAME=VALUE in a shell script. It includes comments, because members can read those too.
+var assignment = regexp.MustCompile(`(?:^|[\s;&#])([A-Za-z_]\w*)=("[^"]*"|'[^']*'|[^\s;]*)`)
+
+// isActivationScript reports whether a shell runs a file when it enters or leaves the environment.
+func isActivationScript(name string) bool {
+	dir, base := filepath.Split(name)
+	if dir == "bin/" {
+		return strings.HasSuffix(base, "activate") // also hooks such as postactivate
+	}
+	return dir == "etc/conda/activate.d/" || dir == "etc/conda/deactivate.d/"
+}
+
+// noteExposed notes the credentials that a script sets. The script is still sent, because commands may need it.
+func (s *scanner) noteExposed(name string) {
+	script, _ := disk.ReadHead(filepath.Join(s.real, name), maxScriptBytes) // sending reports a file that cannot be read
+	for _, match := range assignment.FindAllStringSubmatch(string(script), -1) {
+		variable := match[1]
+		value := strings.Trim(match[2], `"'`)
+		isComputed := strings.IndexAny(strings.TrimPrefix(match[2], `"`), "$`") == 0
+		if value == "" || isComputed || !secret.IsCredential(variable+"="+value) {
+			continue
+		}
+		if found := variable + " in " + name; !slices.Contains(s.exposed, found) {
+			s.exposed = append(s.exposed, found)
+		}
+	}
 }
 
 // isRecord reports whether an installer notes in a file where it got a package.

@@ -49,3 +49,19 @@ func TestCredentialsStayBehind(t *testing.T) {
 		}
 	}
 }
+
+func TestCredentialsInActivationScripts(t *testing.T) {
+	for _, c := range []struct{ name, text, want string }{
+		{"bin/activate", "export A=1 API_TOKEN=made-up\nexport API_TOKEN=other", "API_TOKEN in bin/activate"},
+		{"bin/postactivate", "DB_PASSWORD='$made up'; export DB_PASSWORD", "DB_PASSWORD in bin/postactivate"},
+		{"etc/conda/activate.d/a.sh", `export DB="postgres://ada:made-up@db.invalid"`, "DB in etc/conda/activate.d/a.sh"},
+		{"bin/activate", `export PATH="/bin:$PATH" TOKEN="$(cat ~/token)" OLD_TOKEN=$TOKEN KEY= TOKEN_FILE=/a`, ""},
+		{"bin/tool", "TOKEN=made-up", ""},
+	} {
+		root := t.TempDir()
+		write(t, root, map[string]string{c.name: c.text})
+		if got := strings.Join(scan(t, root).Exposed, ", "); got != c.want {
+			t.Errorf("%s: got %q, want %q", c.text, got, c.want)
+		}
+	}
+}

@@ -41,6 +41,8 @@ type Listing struct {
 	Omitted []string
 	// Cleaned names the files that travel without the credentials in their URLs.
 	Cleaned []string
+	// Exposed names each variable that looks like a credential and travels in an activation script, with that file.
+	Exposed []string
 }
 
 // Part is the content of one file set.
@@ -61,6 +63,7 @@ type scanner struct {
 	links   strings.Builder
 	omitted []string
 	cleaned []string
+	exposed []string
 }
 
 // Scan lists the directory of an environment.
@@ -77,6 +80,7 @@ func Scan(selection Selection) (*Listing, error) {
 	listing := newListing(s.entries)
 	listing.Omitted = s.omitted
 	listing.Cleaned = s.cleaned
+	listing.Exposed = s.exposed
 	return listing, nil
 }
 
@@ -154,6 +158,9 @@ func (s *scanner) addFile(name string) error {
 		if isAdded, err := s.addCleaned(name); isAdded || err != nil {
 			return err
 		}
+	}
+	if isActivationScript(name) {
+		s.noteExposed(name)
 	}
 	s.entries = append(s.entries, entry{name: name, path: path, info: info})
 	return nil
