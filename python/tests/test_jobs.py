@@ -28,13 +28,17 @@ class TestRedaction(unittest.TestCase):
         self.assertEqual(secrets.text("\x1b[1madmin:\x1b[31mhunter2\x1b[m!"), "\x1b[1m***\x1b[m!")
 
     def test_wrapped_secrets(self) -> None:
-        secrets = Secrets(["hunter2", "correct horse", "1234"])
+        secrets = Secrets(["hunter2", "correct horse", "1234", "SESAME"])
         for text, want in {
             "<hunt\ner2>": "<***>",
             "<h\r\n  unte\r\n  r2>": "<***>",
             "│ hunt \x1b[31m│\x1b[m\n│ er2 │": "│ *** │",
             repr("hunt\r\ner2"): "'***'",
             "correct\nhorse": "***",
+            "hunt\n\n  \ner2": "***",
+            repr("hunt\n\ner2"): "'***'",
+            "E   hunt\nE   \nE     er2": "E   ***",
+            "S\nESAME, S\nE   ESAME, SESAM\nE    |": "***, ***, ***    |",
             "hunt er2, hunt\ned, 12\n34": "hunt er2, hunt\ned, 12\n34",
         }.items():
             self.assertEqual(secrets.copy([text, text.encode()]), [want, want.encode()])

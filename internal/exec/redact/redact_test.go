@@ -36,7 +36,11 @@ func TestString(t *testing.T) {
 		{"one of its lines wrapped", "first\n-line", "***\n***", []string{"first-line\nsecond-line"}},
 		{"a wrapped prefix", "hunt\n  ed\n", "hunt\n  ed\n", []string{"hunter2"}},
 		{"apart on one line", "hunt er2", "hunt er2", []string{"hunter2"}},
-		{"apart by an empty line", "hunt\n\ner2", "hunt\n\ner2", []string{"hunter2"}},
+		{"wrapped around blank lines", "hunt\n\n │\n\ner2", "***\n\n │\n\n***", []string{"hunter2"}},
+		{"apart by many blank lines", "hunt\n\n\n\n\ner2", "hunt\n\n\n\n\ner2", []string{"hunter2"}},
+		{"wrapped by pytest", "E   hunt\nE   \nE     er2", "E   ***\nE   \nE     ***", []string{"hunter2"}},
+		{"wrapped before its own E", "HUNT\nER2 HUNT\nE   ER2", "***\n*** ***\nE   ***", []string{"HUNTER2"}},
+		{"wrapped before its last E", "| SESAM |\n| E     |", "| *** |\n| ***     |", []string{"SESAME"}},
 		{"too short to be wrapped", "1\n2\n3\n4\n", "1\n2\n3\n4\n", []string{"1234"}},
 		{"indented lines", "> {\n> first-line\n> second-line\n", "> {\n> ***\n> ***\n", []string{"{\nfirst-line\nsecond-line\n}"}},
 	} {
@@ -53,7 +57,9 @@ func TestOrdinaryOutputIsNotDelayed(t *testing.T) {
 		{"│ a shotgun, or a hun │\r\n", ""},
 		{"the ", "hunt\n"},
 		{"the hunt\nis over\n", ""},
-		{"the hunt\n\n", ""},
+		{"one epoch\n\nE", ""},
+		{"the hunt\n\nEnd", ""},
+		{"the hunt\n\n\n\n\n", ""},
 		{"hunt\n" + strings.Repeat(" ", maxMarginBytes), ""},
 	} {
 		var out strings.Builder
@@ -77,7 +83,7 @@ func TestProgressBarIsNotRescanned(t *testing.T) {
 
 func TestWrappingDoesNotRevealAValue(t *testing.T) {
 	const value = "0123456789abcdefghij"
-	breaks := rapid.SampledFrom([]string{"\n", "\r\n", "\n    ", "  │\n│ ", " \x1b[31m┃\x1b[m\n\x1b[31m┃\x1b[m ", " \\\n> "})
+	breaks := rapid.SampledFrom([]string{"\n", "\r\n", "\n    ", "  │\n│ ", " \x1b[31m┃\x1b[m\n\x1b[31m┃\x1b[m ", " \\\n> ", "\n\n", "\nE     "})
 	rapid.Check(t, func(t *rapid.T) {
 		first := rapid.IntRange(maxShownStart+1, len(value)-1).Draw(t, "first")
 		text, want := "<"+value[:first], "<"+Mark
@@ -93,9 +99,9 @@ func TestWrappingDoesNotRevealAValue(t *testing.T) {
 }
 
 func TestWrappedOutputInAnyChunks(t *testing.T) {
-	pieces := []string{"a", "a", "aa", "aaa", "b", "ab", " ", "|", "\n", "\n", "│", "\xe2", "\x1b[m", "\x1b"}
+	pieces := []string{"a", "a", "aa", "aaa", "b", "ab", " ", "|", "\n", "\n", "│", "\xe2", "\x1b[m", "\x1b", "E", "\nE   "}
 	rapid.Check(t, func(t *rapid.T) {
-		values := rapid.SliceOfN(rapid.StringMatching(`[a|]a[ab |]aa[ab][a|]?`), 1, 3).Draw(t, "values")
+		values := rapid.SliceOfN(rapid.StringMatching(`[a|]a[ab |E][aE]a[abE][a| ]?`), 1, 3).Draw(t, "values")
 		text := strings.Join(rapid.SliceOfN(rapid.SampledFrom(pieces), 20, 200).Draw(t, "text"), "")
 		if got, want := inChunks(t, text, values), String(text, values); got != want {
 			t.Fatalf("got %q in chunks, and %q at once", got, want)

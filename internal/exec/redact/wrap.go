@@ -7,7 +7,7 @@ import (
 )
 
 // A program that wraps a value puts a line break into it, often with margins: padding and a border before the
-// break, and a border and indentation after it.
+// break, and a border and indentation after it. Blank lines may follow, and pytest marks each line of an error.
 
 const (
 	// minWrapped is the length from which a value is also found across lines. Shorter ones would match ordinary
@@ -19,7 +19,13 @@ const (
 	// maxMarginBytes is how many bytes of breaks and margins may interrupt one value. It bounds what a Writer
 	// holds back.
 	maxMarginBytes = 16 << 10
+	// maxBlankLines is how many lines with only a margin may separate two pieces. It bounds how often a Writer
+	// scans such a line.
+	maxBlankLines = 3
 )
+
+// errorPrefix starts the lines of an error in pytest's output.
+var errorPrefix = []byte("E   ")
 
 // span is the part of a view's text from start up to end.
 type span struct{ start, end int }
@@ -117,10 +123,13 @@ func (v view) follow(value []byte, start int) wrapped {
 			return wrapped{append(pieces, piece), inPiece}
 		}
 
-		size, hasBreak := lineBreak(v.text[piece.end:], maxMarginBytes-margins)
+		// The value's own spaces and bars cannot be told from a margin, and a program may drop a space.
+		value = value[marginSize(value, len(value)):]
+		mayEndInPrefix := bytes.HasPrefix(errorPrefix, value)
+		size, hasBreak := lineBreaks(v.text[piece.end:], maxMarginBytes-margins, !mayEndInPrefix)
 		at = piece.end + size
 		margins += size
-		isCutOff := isStartOfBorder(v.text[at:])
+		isCutOff := isStartOfBorder(v.text[at:]) || hasBreak && isStartOfPrefix(v.text[at:], value)
 		if margins > maxMarginBytes || !hasBreak && !isCutOff {
 			return wrapped{}
 		}
@@ -128,9 +137,6 @@ func (v view) follow(value []byte, start int) wrapped {
 		if isCutOff {
 			return wrapped{pieces, inMargin}
 		}
-
-		// The value's own spaces and bars cannot be told from a margin, and a program may drop a space.
-		value = value[marginSize(value, len(value)):]
 		if len(value) == 0 {
 			return wrapped{pieces, completed}
 		}
@@ -144,15 +150,29 @@ func commonPrefix(a, b []byte) (length int) {
 	return length
 }
 
-// lineBreak measures the margin at the start of text, and the line break and the margin that may follow it. It
+// lineBreaks measures the margin at the start of text, and the line breaks and the margins that may follow it. It
 // stops once the size exceeds limit.
-func lineBreak(text []byte, limit int) (size int, hasBreak bool) {
+func lineBreaks(text []byte, limit int, skipsPrefix bool) (size int, hasBreak bool) {
 	size = marginSize(text, limit)
-	if size == len(text) || text[size] != '\n' {
-		return size, false
+	for range maxBlankLines + 1 {
+		if size == len(text) || text[size] != '\n' {
+			break
+		}
+		hasBreak = true
+		size++
+		size += marginSize(text[size:], limit-size)
+		if skipsPrefix && bytes.HasPrefix(text[size:], errorPrefix) {
+			size += len(errorPrefix)
+			size += marginSize(text[size:], limit-size)
+		}
 	}
-	size++
-	return size + marginSize(text[size:], limit-size), true
+	return size, hasBreak
+}
+
+// isStartOfPrefix reports whether text has only the first bytes of errorPrefix, and cannot continue a value. If it
+// can, it must be held back like any other piece.
+func isStartOfPrefix(text, value []byte) bool {
+	return bytes.HasPrefix(errorPrefix, text) && commonPrefix(text, value) == 0
 }
 
 // marginSize measures the padding, borders and marks of continuation at the start of text. It stops once the size

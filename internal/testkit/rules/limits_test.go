@@ -104,6 +104,7 @@ var limitConstants = map[string]string{
 	"Silent runs that `job status` names":                                    "scheduler.maxSilentRuns",
 	"Color codes inside a secret that a log redacts":                         "redact.maxColorBytes",
 	"Line breaks and their margins inside a secret that a log redacts":       "redact.maxMarginBytes",
+	"Blank lines between two parts of a secret that a log redacts":           "redact.maxBlankLines",
 	"Start of a wrapped secret that a log may show":                          "redact.maxShownStart",
 	"Jobs searched for the retries and dependents of a void failure":         "client.maxLaterJobs",
 	"Checkpoints from which one `job retry` resumes":                         "batch.maxResumed",

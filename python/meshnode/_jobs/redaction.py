@@ -35,7 +35,12 @@ _MARGIN = r"[ \t\r|>#\\\u2500-\u257f]|\xe2[\x94\x95][\x80-\xbf]"
 
 _COLORS = re.compile(f"(?:{_COLOR_CODE})*")
 _MARGINS = re.compile(f"(?:{_COLOR_CODE}|{_MARGIN})*")
-_LINE_BREAK = re.compile(rf"{_MARGINS.pattern}(?:\n|\\n|\\r\\n){_MARGINS.pattern}")
+_NEWLINE = r"\n|\\n|\\r\\n"
+_INDENT = re.compile(f"(?:(?!{_NEWLINE})(?:{_COLOR_CODE}|{_MARGIN}))*")
+_LINE_BREAK = re.compile(f"{_MARGINS.pattern}(?:{_NEWLINE}){_INDENT.pattern}")
+
+# What starts the lines of an error in pytest's output.
+_ERROR_PREFIX = "E   "
 
 
 class Secrets:
@@ -134,6 +139,9 @@ def _interrupted_end(value: str, text: str, at: int) -> int | None:
             return None
         at = line_break.end()
         found = _skip(_MARGINS, value, found)  # its own spaces and bars cannot be told from a margin
+        may_end_in_prefix = _ERROR_PREFIX.startswith(value[found:])
+        if text.startswith(_ERROR_PREFIX, at) and not may_end_in_prefix:
+            at = _skip(_INDENT, text, at + len(_ERROR_PREFIX))
     return at
 
 
