@@ -43,8 +43,8 @@ var topics = [][]Word{
 	nil,
 	// Which version of a file counts?
 	slices.Concat(
-		[]Word{Project, File, Return, After, Wait, Each, Again, Retry, Fixed, Replace, Edit, Delete, Rename, Fetch},
-		stepWords(program.Read, program.Write, program.Append, program.Remove, program.Exit),
+		[]Word{Project, After, Each, Edit, Delete, Rename, Fetch},
+		stepWords(program.Read, program.Write, program.Append, program.Remove, program.Sleep),
 	),
 	// What does a retry get of a failed run?
 	slices.Concat(
@@ -53,7 +53,7 @@ var topics = [][]Word{
 	),
 	// What does a job get of an earlier one?
 	slices.Concat(
-		[]Word{Project, OwnCheckpoint, Array, After, Again, Fetch, Edit},
+		[]Word{Project, OwnCheckpoint, Array, Again, Fetch},
 		stepWords(program.Read, program.Append, program.Checkpoint),
 	),
 	// What does an interrupted run leave?
@@ -78,6 +78,7 @@ const topicShare = 0.9
 type generator struct {
 	rand    *rand.Rand
 	size    size
+	topic   []Word
 	enabled []Word
 	files   []string // the Files that this story uses
 	story   Story
@@ -111,13 +112,13 @@ func Draw(d Driver, seed uint64) Story {
 }
 
 func (g *generator) enable(features []Word) {
-	topic := pick(g, topics)
+	g.topic = pick(g, topics)
 	density := pick(g, []float64{0.03, 0.1, 0.1, 0.4})
-	if topic == nil {
+	if g.topic == nil {
 		density = 0.6
 	}
 	for _, feature := range features {
-		isFavored := slices.Contains(topic, feature) && g.chance(topicShare)
+		isFavored := slices.Contains(g.topic, feature) && g.chance(topicShare)
 		if feature == Script || isFavored || g.chance(density) {
 			g.enabled = append(g.enabled, feature)
 		}
@@ -127,7 +128,7 @@ func (g *generator) enable(features []Word) {
 // drawFiles chooses only a few files, so that operations often concern the same one. The first is an input.
 func (g *generator) drawFiles() {
 	g.files = []string{pick(g, Files[:Inputs])}
-	for range pick(g, []int{0, 1, 1, 2}) {
+	for range pick(g, []int{0, 1, 1, 1, 2}) {
 		g.files = append(g.files, pick(g, Files[1:]))
 	}
 }

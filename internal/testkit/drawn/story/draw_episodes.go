@@ -4,7 +4,7 @@ import "slices"
 
 // drawEpisode draws a job, what happens while it is open, and what its user does with its files.
 func (g *generator) drawEpisode() {
-	isSequel := g.chance(0.5) && g.drawSequel()
+	isSequel := g.chance(0.6) && g.drawSequel()
 	if !isSequel {
 		g.drawJob()
 	}
@@ -18,7 +18,7 @@ func (g *generator) drawEpisode() {
 		g.drawEvent(job)
 	}
 
-	if g.maybe(Fetch, 0.7) {
+	if g.maybe(Fetch, 0.8) {
 		g.add(Op{Verb: Fetch, Target: job.Target})
 	}
 	if verb, ok := g.pickEnabled([]Word{Edit, Edit, Delete, Rename, Export}); ok && g.chance(0.4) {

@@ -11,10 +11,9 @@ const (
 	maxSteps = 7
 	// unfitShare is how often a job keeps options that conflict, or that no node can meet.
 	unfitShare = 0.1
+	// A job has an enabled option this often, and more often one of its story's topic.
+	optionShare, topicOptionShare = 0.35, 0.65
 )
-
-// optionShares says how often a job has an enabled option, where that is not a third of the time.
-var optionShares = map[Word]float64{Project: 0.6, ProjectAll: 0.5, File: 0.5, After: 0.5, Wait: 0.25, Ranks: 0.2, Preemptible: 0.6, Return: 0.4, Tries: 0.5, Array: 0.4, OwnCheckpoint: 0.5}
 
 func (g *generator) drawJob() {
 	kind, ok := g.pickEnabled([]Word{Script, Script, Script, Script, Call, Call, Call, Service, Service, Schedule, Each, Map})
@@ -45,9 +44,9 @@ func (g *generator) addJob(op, first Op) {
 func (g *generator) drawOptions(op Op) Op {
 	for _, i := range g.rand.Perm(len(jobOptions)) {
 		option := jobOptions[i]
-		share, ok := optionShares[option]
-		if !ok {
-			share = 1.0 / 3
+		share := optionShare
+		if slices.Contains(g.topic, option) {
+			share = topicOptionShare
 		}
 		if !slices.Contains(takes[op.Verb], option) || !g.maybe(option, share) {
 			continue
@@ -112,20 +111,17 @@ func (g *generator) drawSteps(kind Word) (drawn []program.Step) {
 	usual := slices.DeleteFunc(slices.Clone(takes[kind]), func(w Word) bool {
 		return !slices.Contains(steps, w) || slices.Contains(failures, w)
 	})
-	length := 2 + g.rand.IntN(maxSteps-1)
-	if len(usual) == 1 {
-		length = 1
+	usual = slices.DeleteFunc(usual, func(w Word) bool { return !g.has(w) })
+	if len(usual) > 1 { // each comes once, and some come twice
+		usual = append(usual, pick(g, usual), pick(g, usual))
 	}
-	for range length {
-		verb, ok := g.pickEnabled(usual)
-		if step := g.drawStep(program.Verb(verb)); ok && (len(drawn) == 0 || step != drawn[len(drawn)-1]) {
-			drawn = append(drawn, step)
-		}
+	for _, i := range g.rand.Perm(len(usual))[:min(len(usual), maxSteps)] {
+		drawn = append(drawn, g.drawStep(program.Verb(usual[i])))
 	}
 
 	for _, verb := range failures {
 		if slices.Contains(takes[kind], verb) && g.maybe(verb, 0.5) {
-			at := len(drawn) - g.rand.IntN(len(drawn)/2+1)
+			at := len(drawn) - g.rand.IntN(len(drawn)/3+1)
 			drawn = slices.Insert(drawn, at, program.Step{Verb: program.Verb(verb)})
 		}
 	}
@@ -187,10 +183,10 @@ func (g *generator) drawRetryOptions(op Op) Op {
 	if g.maybe(Fixed, 0.7) {
 		op = op.With(Fixed, "")
 	}
-	if g.maybe(Replace, 0.6) {
-		op = op.With(Replace, pick(g, g.files))
+	if g.maybe(Replace, 0.7) {
+		op = op.With(Replace, g.files[0])
 	}
-	if g.maybe(Resume, 0.6) {
+	if g.maybe(Resume, 0.7) {
 		op = op.With(Resume, "")
 	}
 	return op

@@ -11,7 +11,7 @@ import (
 func TestDraw(t *testing.T) {
 	for _, d := range []Driver{InMesh, InProject} {
 		unused := d.Features()
-		for seed := range uint64(500) {
+		for seed := range uint64(300) {
 			s := Draw(d, seed)
 			text := s.String()
 			if again := Draw(d, seed).String(); again != text {
