@@ -270,10 +270,12 @@ func shellIsKeptAndReturnsFiles(t *testing.T, laptop *process, dir string) {
 	shell.awaitRawMode()
 	shell.press(`sh -c 'echo sleep""ing; exec sleep 600'`+"\r", "sleeping")
 	shell.press("\x03", "^C")
+	// The size changes while a command runs. At each prompt, readline reads the size and writes it back.
+	shell.press(`echo poll""ing; until [ "$(stty size)" = "31 97" ]; do sleep 0.1; done; echo resi""zed`+"\r", "polling")
 	if err := pty.Setsize(shell.terminal, &pty.Winsize{Rows: 31, Cols: 97}); err != nil {
 		t.Fatal(err)
 	}
-	shell.press(`until [ "$(stty size)" = "31 97" ]; do sleep 0.1; done; echo resi""zed`+"\r", "resized")
+	shell.press("", "resized")
 	shell.press("echo text > made; exit 3\r", "")
 	shell.exits(3)
 	if got, err := os.ReadFile(filepath.Join(dir, "made")); string(got) != "text\n" {

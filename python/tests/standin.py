@@ -17,6 +17,7 @@ import subprocess
 import sys
 import tempfile
 import threading
+import time
 from typing import Any
 
 from meshnode._wire import frames
@@ -70,7 +71,7 @@ def main() -> None:
     signal.signal(signal.SIGTERM, lambda number, frame: sys.exit(0))
     try:
         while True:
-            signal.pause()
+            time.sleep(0.1)  # signal.pause would miss a signal that arrives just before it
     finally:
         node.close()
 

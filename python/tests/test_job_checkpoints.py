@@ -80,7 +80,8 @@ class TestCheckpoints(MeshTest):
                     os._exit(0)
                 signal.signal(signal.SIGTERM, handle)
                 print("ready on", os.environ["MESHNODE_NODE"])
-                time.sleep(1000)
+                for _ in range(10_000):
+                    time.sleep(0.1)
 
             job = meshnode.submit(work, ["saved"], checkpoint=True)
             pause(node_at(job, "ready on"))

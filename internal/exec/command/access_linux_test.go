@@ -275,9 +275,11 @@ func TestSessionOnATerminal(t *testing.T) {
 	confinedOrNot(t, func(t *testing.T, c *confinedPool) {
 		in := c.enter(t, shellcmd.Command{Command: idle}, attach.Config{})
 		v := in.start(attach.Request{Terminal: &attach.Terminal{Term: "vt100", Size: attach.Size{Rows: 30, Cols: 100}}})
-		v.expect("echo $TERM $(stty size) >/dev/tty\n", "vt100 30 100")
+		// The size changes while a command runs. At each prompt, readline reads the size and writes it back.
+		awaitResize := `until [ "$(stty size)" != "30 100" ]; do sleep 0.01; done; stty size`
+		v.expect("echo $TERM $(stty size) >/dev/tty; "+awaitResize+"\n", "vt100 30 100")
 		must(0, v.Resize(attach.Size{Rows: 40, Cols: 120}))
-		v.expect(`until [ "$(stty size)" != "30 100" ]; do sleep 0.01; done; stty size`+"\n", "40 120")
+		v.expect("", "40 120")
 		v.expect(`sh -c 'echo =$((6 * 7))=; exec sleep 600'`+"\n", "=42=")
 		v.expect("\x1a", "Stopped")
 		v.expect("kill -9 %1; wait\n"+`sh -c 'echo =$((7 * 7))=; exec sleep 600'`+"\n", "=49=")

@@ -16,7 +16,8 @@ def describe():
 def wait_for_sigterm(ready):
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(7))
     ready.set()
-    time.sleep(600)
+    for _ in range(6000):
+        time.sleep(0.1)  # Python holds back a signal that arrives just before a sleep until that sleep ends
 
 
 def announce(queue):
