@@ -3,6 +3,7 @@ package localapi
 import (
 	"errors"
 	"io"
+	"net/http"
 	"os"
 	"testing"
 	"time"
@@ -27,6 +28,7 @@ func TestHungNodeTimesOut(t *testing.T) {
 	for name, call := range map[string]func() error{
 		"status": func() error { _, err := c.Status(t.Context()); return err },
 		"jobs":   func() error { _, err := c.Jobs(t.Context()); return err },
+		"doctor": func() error { _, err := c.Checkup(t.Context()); return err },
 		"cat":    func() error { return c.Cat(t.Context(), api.JobStatus{}.Job, io.Discard) },
 		"add":    func() error { _, err := c.Add(t.Context(), t.TempDir(), nil); return err },
 		"submit": func() error { _, err := c.Submit(t.Context(), api.JobSpec{}, nil); return err },
@@ -37,6 +39,25 @@ func TestHungNodeTimesOut(t *testing.T) {
 		} else if silent.PID != 0 && silent.PID != os.Getpid() {
 			t.Errorf("%s: it names process %d, not %d", name, silent.PID, os.Getpid())
 		}
+	}
+}
+
+// TestCheckupMayBeSlow checks that only a probe can call a node hung while it tries a GPU's driver.
+func TestCheckupMayBeSlow(t *testing.T) {
+	dir := t.TempDir()
+	ln, _, err := bind(dir)
+	ok(t, err)
+	server := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		_, _ = io.WriteString(w, `[{"check": "GPU driver"}]`)
+	})}
+	go func() { _ = server.Serve(ln) }()
+	t.Cleanup(func() { _ = server.Close() })
+
+	c := dial(t, dir)
+	c.timeout = time.Nanosecond // every response takes longer
+	c.probeInterval = time.Hour
+	if found, err := c.Checkup(t.Context()); err != nil || len(found) != 1 {
+		t.Errorf("got %v, %v", found, err)
 	}
 }
 

@@ -23,7 +23,7 @@ var (
 	// node's region.
 	Activity = call[None, api.Activity]("GET /v1/activity", quick)
 	// Checkup returns the findings of `doctor`.
-	Checkup = call[None, []api.Finding]("GET /v1/checkup", quick, watched)
+	Checkup = call[None, []api.Finding]("GET /v1/checkup", watched) // not quick: it may wait for a GPU's driver
 	// Short counts the under-replicated content, as in `too_few_copies` of `status`.
 	Short = call[None, api.Short]("GET /v1/short", quick)
 	// Exposure counts what only portable nodes hold, as in `only_on_portable` of `status`.
