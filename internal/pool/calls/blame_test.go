@@ -162,9 +162,11 @@ func TestIsolatedCallsDelayNoOthers(t *testing.T) {
 
 		time.Sleep(2 * time.Second)
 		synctest.Wait()
+		h.mu.Lock()
 		if len(h.replies[2]) != 1 {
 			t.Error("the short call is still waiting")
 		}
+		h.mu.Unlock()
 		<-s.Ended()
 		h.wantAll(t, 3)
 	})
