@@ -33,6 +33,8 @@ import (
 const (
 	// sampleInterval is how often a simulation counts its messages.
 	sampleInterval = 2 * time.Second
+	// longestOutage ends the counting. All nodes are off for longer only while the jobs expire, which takes a year.
+	longestOutage = time.Hour
 	// warmUp lets the nodes learn what the others offer.
 	warmUp = 10 * time.Second
 	// changeTimeout bounds a start and a drain.
@@ -269,10 +271,11 @@ func (s *simulation) History() ([]model.Run, []model.Sample) {
 }
 
 func (s *simulation) countMessages(ctx context.Context) {
-	for lifetime.Sleep(ctx, sampleInterval) {
+	lastAlive := time.Now()
+	for lifetime.Sleep(ctx, sampleInterval) && time.Since(lastAlive) < longestOutage {
 		alive := s.net.Alive()
-		if len(alive) == 0 { // for as long as it takes all jobs to expire
-			return
+		if len(alive) > 0 {
+			lastAlive = time.Now()
 		}
 
 		sample := model.Sample{At: time.Now()}

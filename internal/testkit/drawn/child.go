@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"os/signal"
 	"path/filepath"
 	"slices"
 	"syscall"
@@ -32,6 +33,22 @@ var childTimeouts = map[story.Driver]time.Duration{story.InMesh: 3 * time.Minute
 
 // maxCrashText bounds what a failure quotes of a child's output.
 const maxCrashText = 4 << 10
+
+// cleanupTime is what a test keeps of its timeout in order to kill its children and to remove their directories.
+const cleanupTime = 5 * time.Second
+
+// untilStopped returns a context that ends with an interrupt, or just before the test's timeout. Neither would reach the
+// children, which have process groups of their own.
+func untilStopped(t *testing.T) context.Context {
+	ctx, stop := signal.NotifyContext(t.Context(), os.Interrupt)
+	context.AfterFunc(ctx, stop) // a second interrupt ends the process
+	if deadline, ok := t.Deadline(); ok {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithDeadline(ctx, deadline.Add(-cleanupTime))
+		t.Cleanup(cancel)
+	}
+	return ctx
+}
 
 // serveChild plays the story of a child.
 func (s Suite) serveChild(t *testing.T, dir string) {
@@ -63,7 +80,7 @@ type played struct {
 	log string
 }
 
-// playInChild plays a story in a new process.
+// playInChild plays a story in a new process. The report is empty if the test was stopped.
 func (r *runner) playInChild(s story.Story) (p played) {
 	dir, err := os.MkdirTemp("", "drawn-")
 	if err != nil {
@@ -72,6 +89,9 @@ func (r *runner) playInChild(s story.Story) (p played) {
 	defer func() { _ = filetree.RemoveAll(dir) }() // it is only a temporary directory
 
 	output, err := r.runChild(dir, s)
+	if r.ctx.Err() != nil {
+		return played{}
+	}
 	if err == nil {
 		encoded, _ := os.ReadFile(filepath.Join(dir, reportFile)) // decoding fails then
 		err = json.Unmarshal(encoded, &p.Report)
@@ -98,7 +118,7 @@ func (r *runner) runChild(dir string, s story.Story) (output []byte, err error) 
 
 	// The child's own timeout prints its goroutines.
 	timeout := childTimeouts[r.Driver]
-	ctx, cancel := context.WithTimeout(r.t.Context(), timeout+time.Minute)
+	ctx, cancel := context.WithTimeout(r.ctx, timeout+time.Minute)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, program, "-test.run=^"+r.t.Name()+"$", "-test.timeout="+timeout.String())
 	cmd.Env = slices.Concat(os.Environ(), r.env, []string{childVariable + "=" + dir, "TMPDIR=" + dir})

@@ -9,6 +9,7 @@
 package drawn
 
 import (
+	"context"
 	"errors"
 	"flag"
 	"fmt"
@@ -33,7 +34,7 @@ var (
 	forFlag     = flag.Duration("drawn.for", 0, "start no seed after this time")
 	storiesFlag = flag.String("drawn.stories", "", "play the files that match this pattern instead of seeds")
 	knownFlag   = flag.Bool("drawn.known", false, "instead of seeds, check that each known failure still happens")
-	outFlag     = flag.String("drawn.out", "", "the directory for failed stories, their logs and the table of pairs; default: a new one")
+	outFlag     = flag.String("drawn.out", "", "the directory for failed stories and the table of pairs; default: a new one")
 	shrinkFlag  = flag.Duration("drawn.shrink", 3*time.Minute, "how long to shrink each story that fails")
 	atOnceFlag  = flag.Int("drawn.parallel", 2, "how many stories to play at once")
 )
@@ -59,6 +60,7 @@ type Suite struct {
 type runner struct {
 	Suite
 	t     *testing.T
+	ctx   context.Context // ends all stories
 	env   []string
 	known knownFailures
 	tally tally
@@ -73,18 +75,21 @@ func (s Suite) Run(t *testing.T) {
 	}
 
 	t.Parallel()
-	r := &runner{Suite: s, t: t, known: readKnown(t)}
+	r := &runner{Suite: s, t: t, ctx: untilStopped(t), known: readKnown(t)}
 	r.out = sync.OnceValue(r.makeOutDir)
 	if s.Prepare != nil {
 		r.env = s.Prepare(t)
 	}
 	switch {
 	case *knownFlag:
-		inParallel(slices.Values(r.known), r.checkKnown)
+		inParallel(r.ctx, slices.Values(r.known), r.checkKnown)
 	case *storiesFlag != "":
 		r.playFiles(*storiesFlag)
 	default:
 		r.playSeeds()
+	}
+	if r.ctx.Err() != nil {
+		t.Errorf("not all stories were played: %v", context.Cause(r.ctx))
 	}
 }
 
@@ -105,11 +110,11 @@ func (r *runner) playSeeds() {
 	if err != nil {
 		r.t.Fatal(err)
 	}
-	inParallel(seeds, func(seed uint64) {
+	inParallel(r.ctx, seeds, func(seed uint64) {
 		s := story.Draw(r.Driver, seed).Without(r.Without...)
 		p := r.playInChild(s)
-		known, unknown := r.sort(p.Failures)
-		r.tally.add(seed, p.Met, known)
+		known, unknown := r.classify(p.Failures)
+		r.tally.add(seed, p.Report, known)
 		if len(unknown) > 0 {
 			r.reportFailure(fmt.Sprint(r.Driver, "-", seed), s, p, unknown[0].Rule)
 		}
@@ -151,7 +156,7 @@ func (r *runner) playFiles(pattern string) {
 	if err != nil || len(paths) == 0 {
 		r.t.Fatalf("no file matches %s: %v", pattern, err)
 	}
-	inParallel(slices.Values(paths), func(path string) {
+	inParallel(r.ctx, slices.Values(paths), func(path string) {
 		text, _ := os.ReadFile(path) // Parse refuses an empty story
 		s, err := story.Parse(string(text))
 		if err != nil {
@@ -164,7 +169,7 @@ func (r *runner) playFiles(pattern string) {
 		}
 
 		p := r.playInChild(s)
-		known, unknown := r.sort(p.Failures)
+		known, unknown := r.classify(p.Failures)
 		r.t.Logf("%s has the known failures %q:\n%s", path, known, p.log)
 		for _, f := range unknown {
 			r.t.Errorf("%s: %s", path, f)
@@ -182,13 +187,16 @@ func (r *runner) checkKnown(k knownFailure) {
 			r.t.Logf("%s has happened in replay %d", k.name, replay)
 			return
 		}
+		if r.ctx.Err() != nil {
+			return
+		}
 	}
 	r.t.Errorf("the known failure %s has not happened in %d replays: remove it from %s, and save its story as a regression test",
 		k.name, maxReplays, knownFile)
 }
 
-// sort returns the names of the known failures, and the others.
-func (r *runner) sort(failures []model.Failure) (known []string, unknown []model.Failure) {
+// classify returns the names of the known failures, and the others.
+func (r *runner) classify(failures []model.Failure) (known []string, unknown []model.Failure) {
 	for _, f := range failures {
 		if name := r.known.nameOf(f); name != "" {
 			known = append(known, name)
@@ -201,13 +209,14 @@ func (r *runner) sort(failures []model.Failure) (known []string, unknown []model
 
 // reportFailure shrinks a story for as long as it has an unknown failure of the same rule, and saves it.
 func (r *runner) reportFailure(name string, s story.Story, p played, rule model.Rule) {
+	_, original := r.classify(p.Failures)
 	began := time.Now()
 	s = story.Shrink(s, func(candidate story.Story) bool {
 		if time.Since(began) >= *shrinkFlag {
 			return false
 		}
 		replay := r.playInChild(candidate)
-		_, unknown := r.sort(replay.Failures)
+		_, unknown := r.classify(replay.Failures)
 		fails := slices.ContainsFunc(unknown, func(f model.Failure) bool { return f.Rule == rule })
 		if fails {
 			p = replay
@@ -215,14 +224,24 @@ func (r *runner) reportFailure(name string, s story.Story, p played, rule model.
 		return fails
 	})
 
-	var heading strings.Builder
-	_, unknown := r.sort(p.Failures)
-	for _, f := range unknown {
-		fmt.Fprintf(&heading, "# %s\n", strings.ReplaceAll(strings.TrimSpace(f.String()), "\n", "\n#   "))
+	_, unknown := r.classify(p.Failures)
+	text := comments(unknown) + s.String()
+	isShown := func(f model.Failure) bool { return f.Rule == rule }
+	if others := slices.DeleteFunc(original, isShown); len(others) > 0 {
+		text += "# Before it was shrunk, it also had:\n" + comments(others)
 	}
 	r.save(name+".log", p.log)
-	path := r.save(name+".story", heading.String()+s.String())
-	r.t.Errorf("%s fails:\n%s%s\nreplay it with: go test ./cmd/meshnode -v -run %s -drawn.stories %s", name, &heading, s, r.t.Name(), path)
+	path := r.save(name+".story", text)
+	r.t.Errorf("%s fails:\n%s\nreplay it with: go test ./cmd/meshnode -v -run %s -drawn.stories %s", name, text, r.t.Name(), path)
+}
+
+// comments returns failures as the comments of a story.
+func comments(failures []model.Failure) string {
+	var b strings.Builder
+	for _, f := range failures {
+		fmt.Fprintf(&b, "# %s\n", strings.ReplaceAll(strings.TrimSpace(f.String()), "\n", "\n#   "))
+	}
+	return b.String()
 }
 
 func (r *runner) makeOutDir() string {
@@ -248,8 +267,8 @@ func (r *runner) save(name, text string) string {
 	return path
 }
 
-// inParallel calls do for each item, with as many calls at once as the flag says.
-func inParallel[T any](items iter.Seq[T], do func(T)) {
+// inParallel calls do for each item, with as many calls at once as the flag says, until ctx ends.
+func inParallel[T any](ctx context.Context, items iter.Seq[T], do func(T)) {
 	queue := make(chan T)
 	var workers sync.WaitGroup
 	for range max(1, *atOnceFlag) {
@@ -260,6 +279,9 @@ func inParallel[T any](items iter.Seq[T], do func(T)) {
 		})
 	}
 	for item := range items {
+		if ctx.Err() != nil {
+			break
+		}
 		queue <- item
 	}
 	close(queue)

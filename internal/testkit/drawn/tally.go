@@ -7,6 +7,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/meshnode/meshnode/internal/testkit/drawn/play"
 	"github.com/meshnode/meshnode/internal/testkit/drawn/story"
 )
 
@@ -15,13 +16,14 @@ const maxSeedsShown = 5
 
 // tally sums up the stories of one test. The zero value is empty, and it is safe for concurrent use.
 type tally struct {
-	mu      sync.Mutex
-	stories int
-	met     map[story.Pair]int  // in how many stories
-	seeds   map[string][]uint64 // by the name of a known failure that they have shown
+	mu           sync.Mutex
+	stories      int
+	ended, exact int                 // see play.Report
+	met          map[story.Pair]int  // in how many stories
+	seeds        map[string][]uint64 // by the name of a known failure that they have shown
 }
 
-func (t *tally) add(seed uint64, met []story.Pair, known []string) {
+func (t *tally) add(seed uint64, report play.Report, known []string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.met == nil {
@@ -30,7 +32,9 @@ func (t *tally) add(seed uint64, met []story.Pair, known []string) {
 	}
 
 	t.stories++
-	for _, pair := range met {
+	t.ended += report.Ended
+	t.exact += report.Exact
+	for _, pair := range report.Met {
 		t.met[pair]++
 	}
 	for _, name := range known {
@@ -50,6 +54,7 @@ func (t *tally) summary(d story.Driver) string {
 
 	var b strings.Builder
 	fmt.Fprintf(&b, "in %d stories, %d of %d pairs have met (%d%%)\n", t.stories, met, len(possible), 100*met/len(possible))
+	fmt.Fprintf(&b, "%d of %d jobs that ended had exactly the result of a local run\n", t.exact, t.ended)
 	for _, name := range slices.Sorted(maps.Keys(t.seeds)) {
 		seeds := slices.Sorted(slices.Values(t.seeds[name]))
 		fmt.Fprintf(&b, "known failure %s: %d seeds, first %v\n", name, len(seeds), seeds[:min(len(seeds), maxSeedsShown)])

@@ -5,13 +5,18 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/meshnode/meshnode/internal/testkit/drawn/program"
 	"github.com/meshnode/meshnode/internal/testkit/drawn/story"
 )
 
 // difference is one in a file, or in the lines of output about one subject.
-type difference struct{ subject, text string }
+type difference struct {
+	subject, text string
+	inCountOnly   bool // lines of output are missing, repeated or out of order, but none is wrong
+	lacksLines    bool
+}
 
 // wholeOutput is the subject of a difference in the order of lines, and what a warning calls the output.
 const wholeOutput = "standard output"
@@ -32,7 +37,8 @@ func (c *comparison) differences(p prediction) (all []difference) {
 		isHarmless := !isReturned && c.job.selects(path) && got == p.end[path]
 		if !isHarmless && !slices.Contains(want.versions, got) {
 			subject := taskPrefix.ReplaceAllString(path, "")
-			all = append(all, difference{subject, fmt.Sprintf("it returns %s as %q, want one of %q", path, got, want.versions)})
+			text := fmt.Sprintf("it returns %s as %q, want one of %q", path, got, want.versions)
+			all = append(all, difference{subject: subject, text: text})
 		}
 	}
 	return all
@@ -44,13 +50,46 @@ func outputDifferences(got, want string, anyOrder bool) (all []difference) {
 	gotLines, wantLines := linesBySubject(got, anyOrder), linesBySubject(want, anyOrder)
 	for _, subject := range pathsOf(gotLines, wantLines) {
 		if gotLines[subject] != wantLines[subject] {
-			all = append(all, difference{subject, fmt.Sprintf("it prints %q, want %q", gotLines[subject], wantLines[subject])})
+			all = append(all, lineDifference(subject, gotLines[subject], wantLines[subject]))
 		}
 	}
 	if len(all) == 0 && !anyOrder && got != want {
-		all = append(all, difference{wholeOutput, fmt.Sprintf("it prints %q, want %q", got, want)})
+		all = append(all, lineDifference(wholeOutput, got, want))
 	}
 	return all
+}
+
+func lineDifference(subject, got, want string) difference {
+	text := fmt.Sprintf("it prints %q, want %q", got, want)
+	return difference{subject: subject, text: text, inCountOnly: hasLinesOf(want, got), lacksLines: !hasLinesOf(got, want)}
+}
+
+// hasLinesOf reports whether a text has each line of another at least once.
+func hasLinesOf(text, other string) bool {
+	lines := slices.Collect(strings.Lines(text))
+	for line := range strings.Lines(other) {
+		if !slices.Contains(lines, line) {
+			return false
+		}
+	}
+	return true
+}
+
+// CheckOutput checks what a submission has printed while it waited for its job, which has been concluded.
+func (m *Mesh) CheckOutput(j *Job, output string, now time.Time) (failures []Failure) {
+	if !j.WasExact() || j.Verdict() == Canceled {
+		return nil
+	}
+	anyOrder := j.ranks() > 1 || len(j.Indexes()) > 1
+	mayRunAgain := j.tries() > 1 || j.Op.Has(story.Preemptible) || !m.IsCalm(j.Submitted, now)
+	for _, d := range outputDifferences(output, j.outcome.output, anyOrder) {
+		// A script's output is shown while it runs, so each run may add its lines.
+		isRepetition := mayRunAgain && j.Kind() == story.Script && d.inCountOnly && !d.lacksLines
+		if !isRepetition {
+			failures = append(failures, m.Fail(WrongResult, j, now, "its submission: %s", d.text).With("terminal"))
+		}
+	}
+	return failures
 }
 
 func linesBySubject(output string, anyOrder bool) program.Tree {
@@ -79,10 +118,15 @@ func (j *Job) variableTraits() []string {
 	return []string{"variable"}
 }
 
-// isNamed reports whether a warning excuses a difference. None excuses a missing variable: a job that cannot have one
-// must be refused.
+// isNamed reports whether a warning names a file. None excuses a missing variable: a job that cannot have one must be
+// refused.
 func (c *comparison) isNamed(subject string) bool {
-	return strings.Contains(c.warnings, wholeOutput) || !isVariable(subject) && strings.Contains(c.warnings, subject)
+	return !isVariable(subject) && mentions(c.warnings, subject)
+}
+
+// isExcused reports whether a warning covers a difference. One about the output covers no wrong line, and no file.
+func (c *comparison) isExcused(d difference) bool {
+	return c.isNamed(d.subject) || d.inCountOnly && c.isNamed(wholeOutput)
 }
 
 // traitsOfSubject returns what is special about the file or the variable that differs.

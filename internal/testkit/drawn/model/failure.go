@@ -8,7 +8,7 @@
 //   - Files that come back are merged with the user's, and no version that the user wrote disappears (fetch.go).
 //   - A job that a member could run is accepted, and ends once the faults have (job.go).
 //   - Waiting work is cheap and starts in order, no capable node idles beside it, and no task runs without bound
-//     (queue.go).
+//     (queue.go, waiting.go).
 //   - Files and keys keep what was acknowledged (store.go).
 //
 // The package does no I/O and reads no clock. A Mesh is not safe for concurrent use.
@@ -16,6 +16,7 @@ package model
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -86,6 +87,11 @@ func traitsOf(words []story.Word) (traits []string) {
 // routineWarnings are parts of the warnings about what a job is not sent and does not return. The model expects both,
 // so those warnings excuse nothing.
 var routineWarnings = []string{"only on the worker", "local paths that the job will not have"}
+
+// mentions reports whether a text has a name, and not only as part of a word.
+func mentions(text, name string) bool {
+	return regexp.MustCompile(`\b` + regexp.QuoteMeta(name) + `\b`).MatchString(text)
+}
 
 // warningsIn returns the lines of some messages that warn of a surprise.
 func warningsIn(messages string) string {

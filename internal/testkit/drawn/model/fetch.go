@@ -22,8 +22,22 @@ type Listing struct {
 type Fetch struct {
 	Before, After Listing
 	Messages      string
+	Status        int
 	Waited        bool // it was the submission itself
-	MayBePartial  bool // it has failed during a fault
+}
+
+// refusal is part of the error of a fetch that would have replaced a file that was never sent.
+const refusal = "a different version already exists"
+
+// names reports whether a note, a warning or a refusal names a path. Other errors and hints excuse nothing.
+func (f Fetch) names(path string) bool {
+	for line := range strings.Lines(f.Messages) {
+		isNotice := strings.Contains(line, "note: ") || strings.Contains(line, refusal) || warningsIn(line) != ""
+		if isNotice && mentions(line, path) {
+			return true
+		}
+	}
+	return false
 }
 
 // CheckFetch checks how a job's files were merged with the user's, and notes which have arrived.
@@ -34,11 +48,16 @@ func (m *Mesh) CheckFetch(j *Job, f Fetch, now time.Time) (failures []Failure) {
 	for _, path := range j.lostEdits(f) {
 		fail(LostVersion, "fetch", "%s was %q, which is gone; %s", path, f.Before.Files[path], f.Messages)
 	}
+	mayBePartial := f.Status != 0 && !m.IsCalm(now, now)
+	isRefused := f.Status != 0 && strings.Contains(f.Messages, refusal)
+	if (f.Status == 0) != (j.Verdict() == Succeeded) && !mayBePartial && !isRefused && !f.Waited {
+		fail(WrongStatus, "fetch", "it has %s, but its fetch has the status %d: %s", j.Verdict(), f.Status, f.Messages)
+	}
 	if !j.outcome.isPredictable() {
 		return failures
 	}
 	defer j.Owner.Project.noteFetched(j, f.After.Files)
-	if f.MayBePartial {
+	if mayBePartial {
 		return failures
 	}
 
@@ -46,11 +65,11 @@ func (m *Mesh) CheckFetch(j *Job, f Fetch, now time.Time) (failures []Failure) {
 		ours, got := f.Before.Files[path], f.After.Files[path]
 		want := j.merge(path, ours)
 		why := cmp.Or(j.outcome.start.traits[path], want.why)
-		isNamed := strings.Contains(f.Messages, path)
-		isExcused := isNamed && (got == ours || ours == "")
+		fillsGap := ours == "" && slices.Contains(j.outcome.returned[path].versions, got)
+		isExcused := f.names(path) && (got == ours || fillsGap)
 		if !slices.Contains(want.versions, got) && !isExcused {
 			fail(WrongMerge, why, "%s was %q and is %q, want one of %q; %s", path, ours, got, want.versions, f.Messages)
-		} else if want.isConflict && !isNamed {
+		} else if want.isConflict && !f.names(path) {
 			fail(UnnamedConflict, why, "the user and the job have changed %s; %s", path, f.Messages)
 		}
 	}
@@ -97,6 +116,8 @@ func (j *Job) merge(path, ours string) merged {
 	switch {
 	case wasFetched && ours == "": // a missing output is written again
 		return merged{versions: either, why: "fetched-again"}
+	case wasFetched && ours == sent: // the user has put it back, to undo the fetch or to repeat it
+		return merged{versions: either, why: "put-back"}
 	case wasFetched && slices.Contains(theirs, ours):
 		return merged{versions: theirs, why: "fetched-again"}
 	case wasFetched:
@@ -127,7 +148,7 @@ func (j *Job) hiddenEdit(f Fetch) (edited, newer string) {
 	for _, input := range pathsOf(j.sent) {
 		content := f.After.Files[input]
 		isLaterEdit := j.Owner.Project.isEdit(content) && !j.knowledge.isEdit(content)
-		if !isLaterEdit || strings.Contains(f.Messages, input) {
+		if !isLaterEdit || f.names(input) {
 			continue
 		}
 		for _, path := range pathsOf(f.After.Files) {

@@ -65,7 +65,7 @@ func (j *Job) Words() []story.Word {
 	if j == nil {
 		return nil
 	}
-	return slices.Concat(j.Op.Words(), j.After.Words(), j.Follows.Words())
+	return slices.Concat(j.Op.Reached().Words(), j.After.Words(), j.Follows.Words())
 }
 
 // Indexes returns the indexes of the job's tasks.
@@ -123,20 +123,24 @@ func (j *Job) Capture(local program.Tree) {
 // hasCredential reports whether the job is sent the credential that its script names.
 func (j *Job) hasCredential() bool { return j.Op.Has(story.Project) && j.Script.Has(program.Token) }
 
-// fits reports whether a node meets the job's requirements.
-func (j *Job) fits(n *Node) bool {
-	cores := 1
+// slots returns how many slots each task takes.
+func (j *Job) slots() int {
 	if j.Op.Has(story.Cores) {
-		cores = 2
+		return 2
 	}
-	isChosen := !j.Op.Has(story.On) || j.Op.Value(story.On) == n.Name()
-	hasGPU := !j.Op.Has(story.GPU) || n.Has(story.GPUs)
-	return n.Slots() >= cores && isChosen && hasGPU
+	return 1
 }
 
-// workers returns the members that could run a job. Ranks and the calls of a map stay in their region.
+// fits reports whether a node meets the job's requirements.
+func (j *Job) fits(n *Node) bool {
+	isChosen := !j.Op.Has(story.On) || j.Op.Value(story.On) == n.Name()
+	hasGPU := !j.Op.Has(story.GPU) || n.Has(story.GPUs)
+	return n.Slots() >= j.slots() && isChosen && hasGPU
+}
+
+// workers returns the members that could run a job. Ranks, maps and each --on stay in their region.
 func (m *Mesh) workers(j *Job) []*Node {
-	staysNear := j.ranks() > 1 || j.Kind() == story.Map
+	staysNear := j.ranks() > 1 || j.Kind() == story.Map || j.Kind() == story.Each && j.Op.Has(story.On)
 	return filter(m.Members(), func(n *Node) bool { return j.fits(n) && (!staysNear || n.IsNear(j.Owner)) })
 }
 

@@ -14,7 +14,7 @@ var epoch = time.Unix(0, 0)
 // submitted returns a mesh with one job, whose project had the file "in".
 func submitted(t *testing.T, line string) (*Mesh, *Job) {
 	t.Helper()
-	s, err := story.Parse("node n0\n" + line)
+	s, err := story.Parse("node n0 slots=2\n" + line)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -35,6 +35,7 @@ func rulesOf(failures []Failure) (rules []Rule) {
 func TestJudge(t *testing.T) {
 	const job = "script j project env : read in; print; write out"
 	const output = "in: edit-1\nprint: value-0\n"
+	const doubt = "warning: its standard output may lack lines"
 	files := program.Tree{"out": "j.3/0"}
 	for name, tt := range map[string]struct {
 		result Result
@@ -43,11 +44,22 @@ func TestJudge(t *testing.T) {
 		"exact":          {Result{Verdict: Succeeded, Output: output, Files: files}, nil},
 		"a missing file": {Result{Verdict: Succeeded, Output: output}, []Rule{WrongResult}},
 		"a named file":   {Result{Verdict: Succeeded, Output: output, Messages: "warning: out is lost"}, nil},
-		"an extra file":  {Result{Verdict: Succeeded, Output: output, Files: program.Tree{"out": "j.3/0", "x": "y"}}, []Rule{WrongResult}},
-		"another order":  {Result{Verdict: Succeeded, Output: "print: value-0\nin: edit-1\n", Files: files}, []Rule{WrongResult}},
+		"an extra file": {
+			Result{Verdict: Succeeded, Output: output, Files: program.Tree{"out": "j.3/0", "x": "y"}}, []Rule{WrongResult},
+		},
+		"another order": {Result{Verdict: Succeeded, Output: "print: value-0\nin: edit-1\n", Files: files}, []Rule{WrongResult}},
 		"a named variable": {
 			Result{Verdict: Succeeded, Output: "in: edit-1\nprint: \n", Files: files, Messages: "warning: print lacks RATE"},
 			[]Rule{WrongResult},
+		},
+		"a doubtful output": {
+			Result{Verdict: Succeeded, Output: "in: edit-1\n", Files: files, Messages: doubt}, nil,
+		},
+		"a wrong line in a doubtful output": {
+			Result{Verdict: Succeeded, Output: "in: other\n", Files: files, Messages: doubt}, []Rule{WrongResult},
+		},
+		"a missing file beside a doubtful output": {
+			Result{Verdict: Succeeded, Output: output, Messages: doubt}, []Rule{WrongResult},
 		},
 		"a failure":      {Result{Verdict: Failed}, []Rule{WrongVerdict}},
 		"a cancellation": {Result{Verdict: Canceled}, []Rule{WrongVerdict}},
@@ -65,12 +77,16 @@ func TestCheckFetch(t *testing.T) {
 		before, after, backup, message string
 		want                           []Rule
 	}{
-		"replaced":                 {before: "edit-1", after: "j.1/0", backup: "edit-1"},
-		"replaced without backup":  {before: "edit-1", after: "j.1/0", want: []Rule{LostVersion}},
-		"not replaced":             {before: "edit-1", after: "edit-1", want: []Rule{WrongMerge}},
-		"a named conflict":         {before: "edit-2", after: "edit-2", message: "kept in"},
-		"a silent conflict":        {before: "edit-2", after: "edit-2", want: []Rule{UnnamedConflict}},
-		"an edit is overwritten":   {before: "edit-2", after: "j.1/0", backup: "edit-2", message: "replaced in", want: []Rule{WrongMerge}},
+		"replaced":                {before: "edit-1", after: "j.1/0", backup: "edit-1"},
+		"replaced without backup": {before: "edit-1", after: "j.1/0", want: []Rule{LostVersion}},
+		"not replaced":            {before: "edit-1", after: "edit-1", want: []Rule{WrongMerge}},
+		"a named conflict":        {before: "edit-2", after: "edit-2", message: "warning: kept in"},
+		"an error":                {before: "edit-1", after: "edit-1", message: "cannot write in", want: []Rule{WrongMerge}},
+		"another content":         {after: "other", message: "note: wrote in", want: []Rule{WrongMerge}},
+		"a silent conflict":       {before: "edit-2", after: "edit-2", want: []Rule{UnnamedConflict}},
+		"an edit is overwritten": {
+			before: "edit-2", after: "j.1/0", backup: "edit-2", message: "note: replaced in", want: []Rule{WrongMerge},
+		},
 		"a deleted file stays so":  {},
 		"a deleted file has risen": {after: "j.1/0", want: []Rule{WrongMerge}},
 	} {
@@ -78,7 +94,8 @@ func TestCheckFetch(t *testing.T) {
 		j.Conclude(m.Judge(j, Result{Verdict: Succeeded, Files: program.Tree{"in": "j.1/0"}}, epoch))
 		j.Owner.Project.NewEdit()
 
-		f := Fetch{Before: Listing{Files: program.Tree{}}, After: Listing{Files: program.Tree{}, Backups: []string{tt.backup}}, Messages: tt.message}
+		f := Fetch{Before: Listing{Files: program.Tree{}}, After: Listing{Files: program.Tree{}}, Messages: tt.message}
+		f.After.Backups = []string{tt.backup}
 		f.Before.Files.Write("in", tt.before)
 		f.After.Files.Write("in", tt.after)
 		if got := m.CheckFetch(j, f, epoch); !slices.Equal(rulesOf(got), tt.want) {
@@ -87,21 +104,28 @@ func TestCheckFetch(t *testing.T) {
 	}
 }
 
+// TestCheckRuns has a node with two slots, and an array of two tasks.
 func TestCheckRuns(t *testing.T) {
-	run := func(began time.Duration) Run {
-		return Run{Job: "j", Node: "n0", Began: epoch.Add(began), Ended: epoch.Add(began + time.Second)}
+	at := func(seconds int) time.Time { return epoch.Add(time.Duration(seconds) * time.Second) }
+	run := func(job, index string, began, ended int) Run {
+		return Run{Job: job, Index: index, Node: "n0", Began: at(began), Ended: at(ended)}
 	}
 	for name, tt := range map[string]struct {
-		runs []Run
-		want []Rule
+		runs     []Run
+		canceled time.Time
+		want     []Rule
 	}{
-		"at once":           {[]Run{run(0)}, nil},
-		"twice":             {[]Run{run(0), run(time.Second)}, []Rule{TooManyRuns}},
-		"on an idle node":   {[]Run{run(time.Minute)}, []Rule{IdleNode}},
-		"after another job": {[]Run{{Job: "other", Node: "n0", Began: epoch, Ended: epoch.Add(time.Minute)}, run(time.Minute)}, nil},
+		"at once":            {runs: []Run{run("j", "1", 0, 60), run("j", "2", 0, 60)}},
+		"twice":              {runs: []Run{run("j", "1", 0, 1), run("j", "1", 1, 2)}, want: []Rule{TooManyRuns}},
+		"on an idle node":    {runs: []Run{run("j", "1", 60, 61)}, want: []Rule{IdleNode}},
+		"beside a free slot": {runs: []Run{run("j", "1", 0, 60), run("j", "2", 60, 120)}, want: []Rule{IdleNode}},
+		"on a full node":     {runs: []Run{run("other", "0", 0, 60), run("j", "1", 0, 60), run("j", "2", 60, 120)}},
+		"canceled":           {runs: []Run{run("j", "1", 0, 11)}, canceled: at(10)},
+		"canceled in vain":   {runs: []Run{run("j", "1", 0, 60)}, canceled: at(10), want: []Rule{Stuck}},
 	} {
-		m, _ := submitted(t, "script j")
-		if got := m.CheckRuns(tt.runs, nil, epoch.Add(time.Hour)); !slices.Equal(rulesOf(got), tt.want) {
+		m, j := submitted(t, "script j array=2")
+		j.Canceled = tt.canceled
+		if got := m.CheckRuns(tt.runs, nil, at(3600)); !slices.Equal(rulesOf(got), tt.want) {
 			t.Errorf("%s: got %v, want %v", name, got, tt.want)
 		}
 	}

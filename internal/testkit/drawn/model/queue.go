@@ -9,8 +9,8 @@ import (
 )
 
 const (
-	// maxIdle is how long a capable node may run nothing while a job waits.
-	maxIdle = 20 * time.Second
+	// StopTime is how long a run may outlast its job's cancellation. A simulated program needs no grace period.
+	StopTime = 2 * decisionTime
 	// decisionTime is how long a job takes to enter the queues, and a cancellation to reach the workers.
 	decisionTime = 3 * time.Second
 	// headStart is what the option story.Priority gives a job that is no script.
@@ -19,8 +19,6 @@ const (
 	spareOvertakers = 3
 	// spareRuns covers the backup runs of a Go function, and its attempts by default.
 	spareRuns = 10
-	// These bound the messages per second while nothing starts or ends.
-	messagesPerWaitingJob, messagesPerRun, messagesPerNode = 2, 10, 15
 )
 
 // Run is one start of a program. Only a simulation sees them all.
@@ -39,23 +37,20 @@ func (r Run) overlaps(from, to time.Time) bool {
 	return r.Began.Before(to) && (r.Ended.IsZero() || r.Ended.After(from))
 }
 
-// Sample is the number of messages that all nodes have sent until some time.
-type Sample struct {
-	At   time.Time
-	Sent int64
-}
+func (r Run) isOf(j *Job) bool { return r.Job == j.Name() || r.Job == j.ID }
 
 // RunsOf returns the runs of a job.
 func RunsOf(j *Job, all []Run) []Run {
-	return filter(all, func(r Run) bool { return r.Job == j.Name() || r.Job == j.ID })
+	return filter(all, func(r Run) bool { return r.isOf(j) })
 }
 
 // CheckRuns checks when, where and how often the tasks of all jobs have started. The runs are in that order.
 func (m *Mesh) CheckRuns(runs []Run, samples []Sample, now time.Time) (failures []Failure) {
-	q := queue{Mesh: m, runs: runs, now: now, starts: map[*Job]time.Time{}}
+	q := queue{Mesh: m, runs: runs, now: now, starts: map[*Job]time.Time{}, lastStarts: map[*Job]time.Time{}}
 	for _, j := range m.Jobs {
 		if own := RunsOf(j, runs); len(own) > 0 {
 			q.starts[j] = own[0].Began
+			q.lastStarts[j] = own[len(own)-1].Began
 		}
 	}
 
@@ -67,9 +62,10 @@ func (m *Mesh) CheckRuns(runs []Run, samples []Sample, now time.Time) (failures 
 
 type queue struct {
 	*Mesh
-	runs   []Run
-	starts map[*Job]time.Time // of the first run
-	now    time.Time
+	runs       []Run
+	starts     map[*Job]time.Time // of the first run
+	lastStarts map[*Job]time.Time
+	now        time.Time
 }
 
 func (q queue) fail(rule Rule, j *Job, format string, args ...any) []Failure {
@@ -85,6 +81,11 @@ func (q queue) checkPlaces(j *Job) []Failure {
 		isLate := !j.Canceled.IsZero() && r.Began.After(j.Canceled.Add(decisionTime))
 		if isLate && q.IsCalm(j.Canceled, r.Began) {
 			return q.fail(TooManyRuns, j, "a run began %s after its cancellation", r.Began.Sub(j.Canceled))
+		}
+		deadline := j.Canceled.Add(StopTime)
+		isDue := !j.Canceled.IsZero() && deadline.Before(q.now)
+		if isDue && r.overlaps(deadline, deadline) && q.IsCalm(j.Canceled, deadline) {
+			return q.fail(Stuck, j, "a run on %s has gone on after its cancellation", r.Node)
 		}
 	}
 	return nil
@@ -104,12 +105,21 @@ func (q queue) checkCount(j *Job) []Failure {
 		limit += spareRuns
 	}
 
-	counts := map[string]int{}
+	limit *= j.ranks()
+
+	nodes := map[string][]string{} // of each task's runs
 	for _, r := range own {
-		counts[r.Index]++
-		if counts[r.Index] > limit*j.ranks() {
-			return q.fail(TooManyRuns, j, "task %s has started more than %d times", r.Index, limit*j.ranks())
+		nodes[r.Index] = append(nodes[r.Index], r.Node)
+	}
+	for _, index := range j.Indexes() {
+		if len(nodes[index]) <= limit {
+			continue
 		}
+		failure := q.Fail(TooManyRuns, j, q.now, "task %s has started more than %d times, on %v", index, limit, nodes[index])
+		if len(slices.Compact(nodes[index][:limit])) == 1 {
+			failure = failure.With("on-one-node")
+		}
+		return []Failure{failure}
 	}
 	return nil
 }
@@ -119,27 +129,6 @@ func (q queue) isPlain(j *Job) bool {
 	start, hasStarted := q.starts[j]
 	needsOnlyRoom := j.After == nil && j.ranks() == 1
 	return hasStarted && needsOnlyRoom && q.IsCalm(j.Submitted, start)
-}
-
-// checkIdle checks that no capable node has done nothing while a job waited.
-func (q queue) checkIdle(j *Job) []Failure {
-	// Ranks reserve idle nodes until they have enough.
-	hasRanks := slices.ContainsFunc(q.Jobs, func(other *Job) bool { return other.ranks() > 1 })
-	if hasRanks || !q.isPlain(j) {
-		return nil
-	}
-	for _, n := range q.workers(j) {
-		if !n.IsNear(j.Owner) || n.Has(story.Late) {
-			continue
-		}
-		for from := j.Submitted; from.Add(maxIdle).Before(q.starts[j]); from = from.Add(time.Second) {
-			isBusy := slices.ContainsFunc(q.runs, func(r Run) bool { return r.Node == n.Name() && r.overlaps(from, from.Add(maxIdle)) })
-			if !isBusy {
-				return q.fail(IdleNode, j, "it waited for %s, and %s was idle", q.starts[j].Sub(j.Submitted), n.Name())
-			}
-		}
-	}
-	return nil
 }
 
 // checkOrder checks that few jobs have started before a job of a higher rank. It returns the first failure for equal
@@ -160,7 +149,7 @@ func (q queue) checkOrder() (failures []Failure) {
 			}))
 		}
 		if j := find(plain, func(j *Job) bool { return overtakers(j) > limit }); j != nil {
-			failure := q.Fail(WrongOrder, j, q.now, "%d jobs that rank after it have started while it waited", overtakers(j))
+			failure := q.Fail(WrongOrder, j, q.now, "%d jobs that rank after it have overtaken it", overtakers(j))
 			failures = append(failures, failure.With(orderTraits[samePriority]))
 		}
 	}
@@ -184,34 +173,6 @@ func (j *Job) queueTime() time.Time {
 		return j.Submitted.Add(-headStart)
 	}
 	return j.Submitted
-}
-
-// checkMessages returns a failure for the first period in which waiting has cost too many messages.
-func (q queue) checkMessages(samples []Sample) []Failure {
-	for i := 1; i < len(samples); i++ {
-		from, to := samples[i-1].At, samples[i].At
-		settled := from.Add(-decisionTime)
-		waiting := filter(q.Jobs, func(j *Job) bool { return q.isPlain(j) && j.Submitted.Before(settled) && q.starts[j].After(to) })
-		running := filter(q.runs, func(r Run) bool { return r.overlaps(settled, to) })
-		isSteady := !slices.ContainsFunc(running, func(r Run) bool { return r.Began.After(settled) || !r.overlaps(to, to) })
-		hasArrivals := slices.ContainsFunc(q.Jobs, func(j *Job) bool { return j.Submitted.After(settled) && j.Submitted.Before(to) })
-		isQuiet := isSteady && !hasArrivals && q.IsCalm(from, to)
-		if len(waiting) == 0 || !isQuiet {
-			continue
-		}
-
-		open := filter(q.Jobs, func(j *Job) bool { return j.Submitted.Before(to) })
-		limit := len(q.Nodes) * (messagesPerNode + messagesPerWaitingJob*len(open))
-		limit += messagesPerRun * len(running)
-		if rate := float64(samples[i].Sent-samples[i-1].Sent) / to.Sub(from).Seconds(); rate > float64(limit) {
-			failure := q.Fail(Chatter, waiting[0], q.now, "%d waiting jobs cause %.0f messages a second, want at most %d", len(waiting), rate, limit)
-			for _, j := range open {
-				failure = failure.With("beside-" + string(j.Kind()))
-			}
-			return []Failure{failure}
-		}
-	}
-	return nil
 }
 
 // checkStanding checks the output of the runs of a service or a schedule, which have no single result.

@@ -195,13 +195,14 @@ func (c *comparison) compareFiles(start start) {
 
 	hasRun := strings.Contains(c.result.Log, program.StepNote)
 	mustSucceed := !slices.ContainsFunc(predictions, func(p prediction) bool { return p.fails })
-	mayLackItsFile := hasRun && c.job.namedReturn() != "" && !c.job.Script.Has(program.Flaky) // the differences then say more
+	// The differences say more about a task that has failed for lack of its file.
+	mayLackItsFile := hasRun && c.job.namedReturn() != "" && !c.job.Script.Has(program.Flaky)
 	if c.result.Verdict == Failed && mustSucceed && !mayLackItsFile {
 		c.fail(WrongVerdict, nil, "it has failed: %s; %s", c.result.Error, c.result.Messages)
 		return
 	}
 	for _, d := range closest {
-		if !c.isNamed(d.subject) {
+		if !c.isExcused(d) {
 			c.fail(WrongResult, c.traitsOfSubject(start, d.subject), "%s; %s", d.text, c.result.Messages)
 		}
 	}

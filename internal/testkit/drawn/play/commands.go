@@ -104,7 +104,7 @@ func (p *player) freeTerminal() {
 		return
 	}
 	p.foreground = nil
-	if !p.waitUntil(patience, b.isDone) {
+	if !p.waitUntil(userTimeout, b.isDone) {
 		p.recoverAll()
 		p.cancelAll(story.Service)
 	}

@@ -59,8 +59,8 @@ type Reply struct {
 
 // Limits on waiting. A simulation does not count the time during which programs run.
 const (
-	// patience is how long a user waits for a job before going on with the story.
-	patience = 30 * time.Second
+	// userTimeout is how long a user waits for a job before going on with the story.
+	userTimeout = 30 * time.Second
 	// stuckAfter is how long a job or a command may take before it counts as stuck.
 	stuckAfter = 4 * time.Minute
 	// maxWait bounds any wait, even while programs run.

@@ -19,7 +19,7 @@ func (p *player) finish() {
 	if !p.mesh.IsCalm(time.Now(), time.Now()) {
 		p.driver.Settle()
 	}
-	p.isSettled = true
+	p.settled = time.Now()
 
 	for _, kind := range []story.Word{story.Service, story.Schedule} {
 		p.checkStanding(kind)
@@ -39,12 +39,21 @@ func (p *player) finish() {
 	p.checkEntries()
 	p.checkSecrets()
 	if p.simulation != nil {
-		runs, samples := p.simulation.History()
-		p.fail(p.mesh.CheckRuns(runs, samples, time.Now())...)
+		p.checkRuns()
 	}
 	if p.expire != nil {
 		p.checkExpiry(*p.expire)
 	}
+}
+
+// checkRuns gives the runs of canceled jobs their time to stop, and then checks all runs.
+func (p *player) checkRuns() {
+	runs, _ := p.simulation.History()
+	if slices.ContainsFunc(runs, func(r model.Run) bool { return r.Ended.IsZero() }) {
+		time.Sleep(model.StopTime + time.Second)
+	}
+	runs, samples := p.simulation.History()
+	p.fail(p.mesh.CheckRuns(runs, samples, time.Now())...)
 }
 
 // checkStanding checks that the services or the schedules are still at work.
@@ -85,12 +94,13 @@ func (p *player) isAtWork(j *model.Job, since time.Time) bool {
 	return slices.ContainsFunc(model.RunsOf(j, runs), func(r model.Run) bool { return r.Began.After(since) })
 }
 
-// checkEnd checks that a job ends or says why it waits, and that all nodes agree on its result.
+// checkEnd checks that a job ends or says why it waits, that all nodes agree on how it has ended, and that
+// another user gets the same result.
 func (p *player) checkEnd(j *model.Job) {
 	n := p.observer(j)
 	wasConcluded := j.Verdict() != ""
 	mustEnd := p.mesh.MustEnd(j, time.Now()) && (j.After == nil || j.After.Verdict() != "")
-	limit := patience
+	limit := userTimeout
 	if mustEnd {
 		limit = stuckAfter
 	}
@@ -105,15 +115,31 @@ func (p *player) checkEnd(j *model.Job) {
 		return
 	}
 
-	s := p.statusOn(n, j.ID)
-	if wasConcluded && j.WasExact() { // its result must have survived all that has happened since
-		if s.verdict() == "" {
-			p.failJob(model.Disagreement, j, "it had %s, but is now %+v", j.Verdict(), s)
-		} else {
-			p.judge(j, n, s)
-		}
+	var s status
+	isEnded := p.waitUntil(agreementTime, func() bool {
+		s = p.statusOn(n, j.ID)
+		return s.verdict() != ""
+	})
+	if !isEnded {
+		p.failJob(model.Disagreement, j, "it had %s, but is now %+v", j.Verdict(), s)
+		return
 	}
 	p.checkAgreement(j, s)
+
+	// The result must also have survived all that has happened since it was first seen.
+	if reader := p.otherUser(n); j.WasExact() && (wasConcluded || reader != n) {
+		p.judge(j, reader, s)
+	}
+}
+
+// otherUser returns a member other than n at which a user can work, or n if there is none.
+func (p *player) otherUser(n *model.Node) *model.Node {
+	for _, other := range slices.Backward(p.mesh.Members()) {
+		if other != n && !other.Has(story.Release) {
+			return other
+		}
+	}
+	return n
 }
 
 func (p *player) checkAgreement(j *model.Job, want status) {

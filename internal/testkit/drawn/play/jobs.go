@@ -10,8 +10,8 @@ import (
 	"github.com/meshnode/meshnode/internal/testkit/drawn/story"
 )
 
-// startPatience is how long an Await lasts at most.
-const startPatience = 10 * time.Second
+// awaitTimeout is how long an Await lasts at most.
+const awaitTimeout = 10 * time.Second
 
 // observer returns a healthy node in a job's region that may cancel the job, or nil. It prefers the submitter.
 func (p *player) observer(j *model.Job) *model.Node {
@@ -32,9 +32,9 @@ func (p *player) awaitStart(op story.Op) bool {
 		return false
 	}
 	began := time.Now()
-	p.waitUntil(startPatience, func() bool {
+	p.waitUntil(awaitTimeout, func() bool {
 		s := p.statusOn(p.observer(j), j.ID)
-		return s.Running > 0 || s.verdict() != "" || time.Since(began) > startPatience
+		return s.Running > 0 || s.verdict() != "" || time.Since(began) > awaitTimeout
 	})
 	return true
 }
@@ -57,15 +57,40 @@ func (p *player) conclude(j *model.Job, limit time.Duration) bool {
 	if !hasEnded {
 		return false
 	}
-	if j.After != nil {
-		p.conclude(j.After, 0)
+	lacksDependency := j.After != nil && !p.conclude(j.After, 0)
+	if lacksDependency && p.settled.IsZero() && p.isRecovering() {
+		return false
 	}
 	return p.judge(j, n, s)
 }
 
-// judge fetches the result of a job that has ended into a new directory, and concludes the job. While a fault may
-// keep the result out of reach, it leaves a job that seems wrong for later, and returns false.
+// isRecovering reports whether a fault may still keep a result out of reach.
+func (p *player) isRecovering() bool {
+	hasHadTime := !p.settled.IsZero() && time.Since(p.settled) > agreementTime
+	return !hasHadTime && !p.mesh.IsCalm(time.Now(), time.Now())
+}
+
+// judge concludes a job that has ended. If a fault may have made a command fail, it leaves a job that seems wrong for
+// later and returns false. After the story, it tries again itself.
 func (p *player) judge(j *model.Job, n *model.Node, s status) bool {
+	for {
+		wasRecovering := p.isRecovering()
+		outcome, isComplete := p.inspect(j, n, s)
+		if len(outcome.Failures) == 0 || isComplete || !wasRecovering {
+			p.fail(outcome.Failures...)
+			j.Conclude(outcome)
+			return true
+		}
+		if p.settled.IsZero() {
+			return false
+		}
+		time.Sleep(agreementTime / 10)
+	}
+}
+
+// inspect fetches a job's result into a new directory, and has the model judge it. The result is complete if no
+// command has failed.
+func (p *player) inspect(j *model.Job, n *model.Node, s status) (_ model.Outcome, isComplete bool) {
 	dir, err := os.MkdirTemp(p.driver.Place(n.Name()).Home, "result-")
 	must(err)
 	args := []string{"job", "result", j.ID}
@@ -73,23 +98,24 @@ func (p *player) judge(j *model.Job, n *model.Node, s status) bool {
 		args = append(args, "--files", dir)
 	}
 	reply := p.run(n, args...)
+	log := p.run(n, "job", "logs", j.ID)
 	result := model.Result{
 		Verdict: s.verdict(), Error: s.Error, Output: reply.Stdout, Messages: reply.Stderr,
-		Files: list(dir).Files, Log: p.run(n, "job", "logs", j.ID).Stdout,
+		Files: list(dir).Files, Log: log.Stdout,
 	}
 
-	now := time.Now()
-	outcome := p.mesh.Judge(j, result, now)
-	if (reply.Status == 0) != (result.Verdict == model.Succeeded) {
-		outcome.Failures = append(outcome.Failures,
-			p.mesh.Fail(model.WrongStatus, j, now, "it has %s, but job result has the status %d: %s", result.Verdict, reply.Status, reply.Stderr))
+	outcome := p.mesh.Judge(j, result, time.Now())
+	outcome.Failures = append(outcome.Failures, p.checkStatus(j, result.Verdict, "job result", reply)...)
+	return outcome, reply.Status == 0 && log.Status == 0
+}
+
+// checkStatus checks that a command has succeeded if its job has, and only then.
+func (p *player) checkStatus(j *model.Job, v model.Verdict, command string, reply Reply) []model.Failure {
+	if (reply.Status == 0) == (v == model.Succeeded) {
+		return nil
 	}
-	if len(outcome.Failures) > 0 && !p.isSettled && !p.mesh.IsCalm(now, now) {
-		return false
-	}
-	p.fail(outcome.Failures...)
-	j.Conclude(outcome)
-	return true
+	const format = "it has %s, but %s has the status %d: %s"
+	return []model.Failure{p.mesh.Fail(model.WrongStatus, j, time.Now(), format, v, command, reply.Status, reply.Stderr)}
 }
 
 // actOnJob plays an operation whose target is a job.
@@ -118,7 +144,7 @@ func (p *player) actOnJob(user *model.Node, op story.Op) bool {
 
 // fetch brings the files of a job to its owner's project.
 func (p *player) fetch(j *model.Job) bool {
-	if j.Kind() == story.Call || !p.conclude(j, patience) {
+	if j.Kind() == story.Call || !p.conclude(j, userTimeout) {
 		return false
 	}
 	before := list(p.projectDir(j.Owner))
@@ -127,11 +153,9 @@ func (p *player) fetch(j *model.Job) bool {
 }
 
 func (p *player) checkFetch(j *model.Job, before model.Listing, reply Reply, waited bool) {
-	now := time.Now()
-	p.fail(p.mesh.CheckFetch(j, model.Fetch{
-		Before: before, After: list(p.projectDir(j.Owner)), Messages: reply.Stderr,
-		Waited: waited, MayBePartial: reply.Status != 0 && !p.mesh.IsCalm(now, now),
-	}, now)...)
+	after := list(p.projectDir(j.Owner))
+	f := model.Fetch{Before: before, After: after, Messages: reply.Stderr, Status: reply.Status, Waited: waited}
+	p.fail(p.mesh.CheckFetch(j, f, time.Now())...)
 }
 
 // watch waits for a job in another terminal. That command has to outlast any fault but one of its node's process.
@@ -145,10 +169,10 @@ func (p *player) watch(user *model.Node, j *model.Job) bool {
 		now := time.Now()
 		hasLostNode := p.mesh.Suffered(user, b.began, now, story.Kill, story.Stop, story.Freeze, story.Drain, story.Lose)
 		mayHaveChanged := !p.mesh.IsCalm(j.Submitted, now) && (!j.Canceled.IsZero() || p.wasAnyBroken(j))
-		isWrong := j.Verdict() != "" && (reply.Status == 0) != (j.Verdict() == model.Succeeded)
-		isExcused := hasLostNode || mayHaveChanged || j.Removed
-		if isWrong && !isExcused {
-			failure := p.mesh.Fail(model.WrongStatus, j, now, "it has %s, but job wait has the status %d: %s", j.Verdict(), reply.Status, reply.Stderr)
+		if j.Verdict() == "" || hasLostNode || mayHaveChanged || j.Removed {
+			return
+		}
+		for _, failure := range p.checkStatus(j, j.Verdict(), "job wait", reply) {
 			p.fail(failure.With(string(story.Watch), string(j.Verdict())))
 		}
 	}
@@ -159,13 +183,16 @@ func (p *player) watch(user *model.Node, j *model.Job) bool {
 
 // wasAnyBroken reports whether any node has been broken during a job's life.
 func (p *player) wasAnyBroken(j *model.Job) bool {
-	return slices.ContainsFunc(p.mesh.Nodes, func(n *model.Node) bool { return p.mesh.Suffered(n, j.Submitted, time.Now(), story.Break) })
+	wasBroken := func(n *model.Node) bool { return p.mesh.Suffered(n, j.Submitted, time.Now(), story.Break) }
+	return slices.ContainsFunc(p.mesh.Nodes, wasBroken)
 }
 
 // hasRight reports whether a user may cancel or remove a job. All but guests are admins.
 func hasRight(user *model.Node, j *model.Job) bool { return user == j.Owner || !user.Has(story.Guest) }
 
+// cancel reports whether the job was still open.
 func (p *player) cancel(user *model.Node, j *model.Job) bool {
+	wasOpen := j.Verdict() == "" && p.statusOn(user, j.ID).verdict() == ""
 	began := time.Now()
 	reply := p.run(user, "job", "cancel", j.ID)
 	switch {
@@ -180,7 +207,7 @@ func (p *player) cancel(user *model.Node, j *model.Job) bool {
 	case j.Canceled.IsZero():
 		j.Canceled = began
 	}
-	return true
+	return wasOpen
 }
 
 // cancelAll cancels the jobs of one kind.
@@ -194,7 +221,7 @@ func (p *player) cancelAll(kind story.Word) {
 
 // discard removes a job that has ended. The jobs that wait for it must not notice.
 func (p *player) discard(user *model.Node, j *model.Job) bool {
-	if !p.conclude(j, patience) {
+	if !p.conclude(j, userTimeout) {
 		return false
 	}
 	reply := p.run(user, "job", "rm", j.ID)

@@ -22,6 +22,8 @@ import (
 type Report struct {
 	Failures []model.Failure
 	Met      []story.Pair // of the operations that had an effect
+	// Ended counts the jobs that were seen to end, and Exact those whose whole result was that of a local run.
+	Ended, Exact int
 }
 
 type player struct {
@@ -38,7 +40,7 @@ type player struct {
 	foreground *background   // nil if the terminal is free
 	others     []*background // waits and maps, which go on until the story has ended
 	expire     *story.Op     // the story's last operation, if it is that
-	isSettled  bool          // the story has ended, and the mesh has got over its faults
+	settled    time.Time     // when the story had ended and its nodes were back, or zero
 }
 
 // Play plays a story, and describes each step in log. It panics if it cannot use the users' directories.
@@ -60,12 +62,24 @@ func Play(d Driver, s story.Story, log io.Writer) Report {
 		}
 	}
 	p.finish()
+	p.countJobs()
 
 	cancel()
 	for _, b := range p.others {
 		<-b.done
 	}
 	return p.report
+}
+
+func (p *player) countJobs() {
+	for _, j := range p.mesh.Jobs {
+		if j.Verdict() != "" {
+			p.report.Ended++
+		}
+		if j.WasExact() {
+			p.report.Exact++
+		}
+	}
 }
 
 // play reports whether the operation has had an effect.
@@ -153,12 +167,16 @@ func (p *player) meet(own []story.Word, concerned ...*model.Job) {
 		// No job ends before its script can have.
 		isOpen := j.Canceled.IsZero() && (j.IsStanding() || time.Since(j.Submitted) < j.Script.Duration())
 		if isOpen {
-			around = slices.Concat(around, j.Op.Words(), p.history[j])
+			around = slices.Concat(around, j.Op.Reached().Words(), p.history[j])
 			p.history[j] = append(p.history[j], verb)
 		}
 	}
 
-	for _, pair := range story.Meet(own, around) {
+	p.record(story.Meet(own, around))
+}
+
+func (p *player) record(pairs []story.Pair) {
+	for _, pair := range pairs {
 		if !slices.Contains(p.report.Met, pair) {
 			p.report.Met = append(p.report.Met, pair)
 		}
@@ -168,8 +186,8 @@ func (p *player) meet(own []story.Word, concerned ...*model.Job) {
 // fail adds failures to the report, except those that it has already.
 func (p *player) fail(failures ...model.Failure) {
 	for _, f := range failures {
-		isRepeated := slices.ContainsFunc(p.report.Failures, func(other model.Failure) bool { return other.String() == f.String() })
-		if !isRepeated {
+		isSame := func(other model.Failure) bool { return other.String() == f.String() }
+		if !slices.ContainsFunc(p.report.Failures, isSame) {
 			p.logf("FAILURE %s", f)
 			p.report.Failures = append(p.report.Failures, f)
 		}

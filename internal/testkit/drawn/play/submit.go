@@ -70,9 +70,9 @@ func (p *player) submitCopies(j model.Job) bool {
 	}
 	p.dropUnusableOptions(&j)
 	for i := 1; i < j.Op.Number(story.Copies, 1); i++ {
-		twin := j
-		twin.Op.Target = fmt.Sprintf("%s-%d", j.Name(), i)
-		if !p.submit(&twin) {
+		duplicate := j
+		duplicate.Op.Target = fmt.Sprintf("%s-%d", j.Name(), i)
+		if !p.submit(&duplicate) {
 			return false
 		}
 		time.Sleep(copyInterval)
@@ -123,12 +123,14 @@ func (p *player) accept(j *model.Job, reply Reply) bool {
 	j.Messages = reply.Stderr
 	j.ID = jobID.FindString(reply.Stdout)
 	accepted := reply.Status == 0 && j.ID != ""
-	p.meetJob(j)
 	p.fail(p.mesh.CheckSubmission(j, accepted, time.Now())...)
-	if accepted {
-		p.mesh.Jobs = append(p.mesh.Jobs, j)
+	if !accepted {
+		p.record(j.Op.Conflicts())
+		return false
 	}
-	return accepted
+	p.meetJob(j)
+	p.mesh.Jobs = append(p.mesh.Jobs, j)
+	return true
 }
 
 func (p *player) meetJob(j *model.Job) {
@@ -138,7 +140,7 @@ func (p *player) meetJob(j *model.Job) {
 			concerned = append(concerned, earlier)
 		}
 	}
-	p.meet(j.Op.Words(), concerned...)
+	p.meet(j.Op.Reached().Words(), concerned...)
 }
 
 func (p *player) call(j *model.Job) bool {
@@ -157,7 +159,6 @@ func (p *player) submitInForeground(j *model.Job, before model.Listing) bool {
 	if !p.mesh.MustEnd(j, time.Now()) {
 		return false
 	}
-	p.meetJob(j)
 	p.mesh.Jobs = append(p.mesh.Jobs, j)
 
 	command := p.inProject(j.Owner, p.submitArgs(j))
@@ -165,7 +166,10 @@ func (p *player) submitInForeground(j *model.Job, before model.Listing) bool {
 	b.check = func(reply Reply) { p.checkForeground(j, before, reply) }
 	p.foreground = p.start(b, func(ctx context.Context) Reply { return p.driver.Run(ctx, command) })
 
-	p.waitUntil(patience, func() bool { return p.findID(j) || b.isDone() })
+	p.waitUntil(userTimeout, func() bool { return p.findID(j) || b.isDone() })
+	if j.ID != "" {
+		p.meetJob(j)
+	}
 	return true
 }
 
@@ -194,12 +198,13 @@ func (p *player) checkForeground(j *model.Job, before model.Listing, reply Reply
 		return
 	}
 
-	if !p.conclude(j, patience) {
+	if !p.conclude(j, userTimeout) {
 		return
 	}
 	isCalm := p.mesh.IsCalm(j.Submitted, time.Now())
-	if (reply.Status == 0) != (j.Verdict() == model.Succeeded) && (isCalm || reply.Status == 0) {
-		p.failJob(model.WrongStatus, j, "it has %s, but its submission has the status %d: %s", j.Verdict(), reply.Status, reply.Stderr)
+	if isCalm || reply.Status == 0 {
+		p.fail(p.checkStatus(j, j.Verdict(), "its submission", reply)...)
+		p.fail(p.mesh.CheckOutput(j, reply.Stdout, time.Now())...)
 	}
 	p.checkFetch(j, before, reply, true)
 }
@@ -234,7 +239,7 @@ func (p *player) isWorthRetrying(j *model.Job) bool {
 	if !hasCommands || j.Op.Has(story.Retry) || j.Removed {
 		return false
 	}
-	if !p.conclude(j, patience) || j.Verdict() == model.Succeeded {
+	if !p.conclude(j, userTimeout) || j.Verdict() == model.Succeeded {
 		return false
 	}
 	return j.After == nil || !j.After.Removed && j.After.Verdict() == model.Succeeded
@@ -247,7 +252,8 @@ func (p *player) retry(op story.Op) bool {
 		return false
 	}
 
-	j := &model.Job{Op: first.Op.Without(story.Wait, story.Again), Script: first.Script, Owner: first.Owner, After: first.After, Follows: first}
+	j := &model.Job{Script: first.Script, Owner: first.Owner, After: first.After, Follows: first}
+	j.Op = first.Op.Without(story.Wait, story.Again)
 	j.Op.Target = op.Target
 	j.Op = j.Op.With(story.Retry, "")
 	project := p.project(j.Owner)

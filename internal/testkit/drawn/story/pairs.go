@@ -35,6 +35,16 @@ func Meet(own, around []Word) (pairs []Pair) {
 	return pairs
 }
 
+// Conflicts returns the pairs of an operation's words that cannot be combined. Only they meet in its refusal.
+func (o Op) Conflicts() (pairs []Pair) {
+	for _, conflict := range conflicts {
+		if hasBoth(o.Words(), [][2]Word{conflict}) {
+			pairs = append(pairs, pairOf(conflict[0], conflict[1]))
+		}
+	}
+	return pairs
+}
+
 // Pairs returns all pairs of a driver's features, except for the options that are never drawn together.
 func (d Driver) Pairs() (pairs []Pair) {
 	features := d.Features()

@@ -65,7 +65,8 @@ func (o Op) With(name Word, value string) Op {
 
 // Without returns a copy of the operation that lacks some options.
 func (o Op) Without(names ...Word) Op {
-	o.Options = slices.DeleteFunc(slices.Clone(o.Options), func(option Option) bool { return slices.Contains(names, option.Name) })
+	isNamed := func(option Option) bool { return slices.Contains(names, option.Name) }
+	o.Options = slices.DeleteFunc(slices.Clone(o.Options), isNamed)
 	return o
 }
 
@@ -79,6 +80,14 @@ func (o Op) Words() []Word {
 		words = append(words, Word(step.Verb))
 	}
 	return words
+}
+
+// Reached returns the operation without the steps after an exit, which never run.
+func (o Op) Reached() Op {
+	if i := slices.Index(o.Steps, program.Step{Verb: program.Exit}); i >= 0 {
+		o.Steps = o.Steps[:i+1]
+	}
+	return o
 }
 
 func (o Op) String() string {

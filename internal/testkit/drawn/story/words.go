@@ -174,7 +174,9 @@ func (o Op) HasConflict() bool {
 }
 
 func hasBoth(words []Word, pairs [][2]Word) bool {
-	return slices.ContainsFunc(pairs, func(p [2]Word) bool { return slices.Contains(words, p[0]) && slices.Contains(words, p[1]) })
+	return slices.ContainsFunc(pairs, func(p [2]Word) bool {
+		return slices.Contains(words, p[0]) && slices.Contains(words, p[1])
+	})
 }
 
 // Features returns the features of a driver.
