@@ -111,7 +111,9 @@ func (s *simulatedPrograms) funcs(i int) map[string]node.Func {
 }
 
 // run runs a script of a job on node i.
-func (s *simulatedPrograms) run(ctx context.Context, i int, job string, script program.Script, p program.Process, staysUp bool) (status int) {
+func (s *simulatedPrograms) run(
+	ctx context.Context, i int, job string, script program.Script, p program.Process, staysUp bool,
+) (status int) {
 	run := model.Run{Job: job, Index: p.Index, Node: s.names[i], Began: time.Now(), Status: 1}
 	s.mu.Lock()
 	at := len(s.runs)

@@ -9,7 +9,8 @@ import (
 )
 
 func TestKnownFailuresAreNarrow(t *testing.T) {
-	known, err := parseKnown("# A heading.\n\n== one\n# Why.\nmatches stuck|refused join guest|far\nsays no room\nnode n0\nscript j1\n")
+	const text = "# A heading.\n\n== one\n# Why.\nmatches stuck|refused join guest|far\nsays no room\nnode n0\nscript j1\n"
+	known, err := parseKnown(text)
 	if err != nil || len(known) != 1 || len(known[0].story) != 2 {
 		t.Fatalf("got %+v, %v", known, err)
 	}

@@ -84,8 +84,8 @@ func (m *Mesh) CheckOutput(j *Job, output string, now time.Time) (failures []Fai
 	mayRunAgain := j.tries() > 1 || j.Op.Has(story.Preemptible) || !m.IsCalm(j.Submitted, now)
 	for _, d := range outputDifferences(output, j.outcome.output, anyOrder) {
 		// A script's output is shown while it runs, so each run may add its lines.
-		isRepetition := mayRunAgain && j.Kind() == story.Script && d.inCountOnly && !d.lacksLines
-		if !isRepetition {
+		isRepetition := d.inCountOnly && !d.lacksLines
+		if !isRepetition || !mayRunAgain || j.Kind() == story.Each {
 			failures = append(failures, m.Fail(WrongResult, j, now, "its submission: %s", d.text).With("terminal"))
 		}
 	}

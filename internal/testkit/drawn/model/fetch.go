@@ -50,7 +50,8 @@ func (m *Mesh) CheckFetch(j *Job, f Fetch, now time.Time) (failures []Failure) {
 	}
 	mayBePartial := f.Status != 0 && !m.IsCalm(now, now)
 	isRefused := f.Status != 0 && strings.Contains(f.Messages, refusal)
-	if (f.Status == 0) != (j.Verdict() == Succeeded) && !mayBePartial && !isRefused && !f.Waited {
+	mustFitVerdict := !mayBePartial && !isRefused && !f.Waited // the player checks the status of a submission
+	if mustFitVerdict && (f.Status == 0) != (j.Verdict() == Succeeded) {
 		fail(WrongStatus, "fetch", "it has %s, but its fetch has the status %d: %s", j.Verdict(), f.Status, f.Messages)
 	}
 	if !j.outcome.isPredictable() {

@@ -140,7 +140,8 @@ func (j *Job) fits(n *Node) bool {
 
 // workers returns the members that could run a job. Ranks, maps and each --on stay in their region.
 func (m *Mesh) workers(j *Job) []*Node {
-	staysNear := j.ranks() > 1 || j.Kind() == story.Map || j.Kind() == story.Each && j.Op.Has(story.On)
+	isEachOn := j.Kind() == story.Each && j.Op.Has(story.On)
+	staysNear := j.ranks() > 1 || j.Kind() == story.Map || isEachOn
 	return filter(m.Members(), func(n *Node) bool { return j.fits(n) && (!staysNear || n.IsNear(j.Owner)) })
 }
 

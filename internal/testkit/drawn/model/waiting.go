@@ -76,7 +76,8 @@ func (q queue) hasRoom(n *Node, j *Job, from, to time.Time) bool {
 	for _, other := range q.mayWait(from, to) {
 		// Ranks reserve even idle nodes until they have enough. A large task reserves what becomes free.
 		isLarge := other.slots() > 1 || other.Op.Has(story.GPU)
-		if other != j && other.fits(n) && (other.ranks() > 1 || isLarge && len(runs) > 0) {
+		mayReserve := other.ranks() > 1 || isLarge && len(runs) > 0
+		if mayReserve && other != j && other.fits(n) {
 			return false
 		}
 	}

@@ -142,7 +142,8 @@ func (p *player) hasRunSince(t time.Time) bool {
 	}
 	runs, _ := p.simulation.History()
 	recent := slices.DeleteFunc(runs, func(r model.Run) bool { return !r.Ended.IsZero() && r.Ended.Before(t) })
-	return slices.ContainsFunc(p.mesh.Jobs, func(j *model.Job) bool { return !j.IsStanding() && len(model.RunsOf(j, recent)) > 0 })
+	hasRun := func(j *model.Job) bool { return !j.IsStanding() && len(model.RunsOf(j, recent)) > 0 }
+	return slices.ContainsFunc(p.mesh.Jobs, hasRun)
 }
 
 // status is the part of meshnode job status --json that the player reads.

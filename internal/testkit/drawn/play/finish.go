@@ -132,7 +132,7 @@ func (p *player) checkEnd(j *model.Job) {
 	}
 }
 
-// otherUser returns a member other than n at which a user can work, or n if there is none.
+// otherUser returns another member at which a user can work. Without one, it returns n.
 func (p *player) otherUser(n *model.Node) *model.Node {
 	for _, other := range slices.Backward(p.mesh.Members()) {
 		if other != n && !other.Has(story.Release) {

@@ -169,7 +169,8 @@ func (p *player) watch(user *model.Node, j *model.Job) bool {
 		now := time.Now()
 		hasLostNode := p.mesh.Suffered(user, b.began, now, story.Kill, story.Stop, story.Freeze, story.Drain, story.Lose)
 		mayHaveChanged := !p.mesh.IsCalm(j.Submitted, now) && (!j.Canceled.IsZero() || p.wasAnyBroken(j))
-		if j.Verdict() == "" || hasLostNode || mayHaveChanged || j.Removed {
+		isExcused := hasLostNode || mayHaveChanged || j.Removed
+		if j.Verdict() == "" || isExcused {
 			return
 		}
 		for _, failure := range p.checkStatus(j, j.Verdict(), "job wait", reply) {

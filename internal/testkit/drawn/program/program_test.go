@@ -50,7 +50,9 @@ func TestBothFormsAgree(t *testing.T) {
 			dir := t.TempDir()
 			Dir(dir).Write("in.txt", "input")
 			for _, index := range []string{"1", "2"} {
-				env := map[string]string{IndexVariable: index, Variable: "rate", Credential: "x", CheckpointVariable: "saved/state"}
+				env := map[string]string{
+					IndexVariable: index, Variable: "rate", Credential: "x", CheckpointVariable: "saved/state",
+				}
 				want := interpret(script, files, env)
 				if index == "1" && want.Stdout != tt.wantOutput {
 					t.Errorf("it prints %q, want %q", want.Stdout, tt.wantOutput)

@@ -148,12 +148,18 @@ var takes = map[Word][]Word{
 		[]Word{Project, ProjectAll, File, Return, Array, Tries, Preemptible, Cores, GPU, On, Env},
 		stepWords(program.Read, program.Print, program.Token, program.Sleep),
 	),
-	Schedule: slices.Concat([]Word{Project, ProjectAll, File, Return, Array, Tries, Preemptible, Cores, GPU, On, Env, Wait}, steps),
+	Schedule: slices.Concat(
+		[]Word{Project, ProjectAll, File, Return, Array, Tries, Preemptible, Cores, GPU, On, Env, Wait},
+		steps,
+	),
 	Each: slices.Concat(
 		[]Word{Project, ProjectAll, File, Return, Array, AtOnce, Tries, Priority, Cores, GPU, On, Env, Timeout},
 		stepWords(program.Read, program.Write, program.Append, program.Remove, program.Print, program.Sleep, program.Exit),
 	),
-	Call:  slices.Concat([]Word{Array, Tries, Priority, Cores, GPU, On, Copies}, stepWords(program.Sleep, program.Exit, program.Flaky)),
+	Call: slices.Concat(
+		[]Word{Array, Tries, Priority, Cores, GPU, On, Copies},
+		stepWords(program.Sleep, program.Exit, program.Flaky),
+	),
 	Map:   slices.Concat([]Word{Array}, stepWords(program.Sleep)),
 	Crowd: stepWords(program.Sleep),
 }
