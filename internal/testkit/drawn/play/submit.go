@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/meshnode/meshnode/internal/testkit/drawn/model"
@@ -204,9 +205,17 @@ func (p *player) checkForeground(j *model.Job, before model.Listing, reply Reply
 	isCalm := p.mesh.IsCalm(j.Submitted, time.Now())
 	if isCalm || reply.Status == 0 {
 		p.fail(p.checkStatus(j, j.Verdict(), "its submission", reply)...)
-		p.fail(p.mesh.CheckOutput(j, reply.Stdout, time.Now())...)
+		p.fail(p.mesh.CheckOutput(j, p.withoutTags(j, reply.Stdout), time.Now())...)
 	}
 	p.checkFetch(j, before, reply, true)
+}
+
+// withoutTags removes the node's name with which each --on begins every line.
+func (p *player) withoutTags(j *model.Job, output string) string {
+	if j.Kind() != story.Each || !j.Op.Has(story.On) {
+		return output
+	}
+	return strings.ReplaceAll(output, p.driver.Place(j.Op.Value(story.On)).Name+"\t", "")
 }
 
 // startMap runs a map beside the story. It need not survive a fault of its own node, nor a broken worker.
