@@ -97,7 +97,13 @@ func (q queue) checkCount(j *Job) []Failure {
 	if j.IsStanding() || len(own) == 0 {
 		return nil
 	}
-	limit := j.tries() + 2*len(q.faultsIn(j.Submitted, own[len(own)-1].Began))
+	limit := j.tries()
+	for _, f := range q.faultsIn(j.Submitted, q.lastStarts[j]) {
+		limit += 2
+		if f.verb == story.Cut { // each side counts its own attempts
+			limit += j.tries()
+		}
+	}
 	if j.Op.Has(story.Preemptible) {
 		limit += len(q.runs) - len(own)
 	}
