@@ -80,9 +80,9 @@ func IsCache(name string) bool {
 	return isTopLevel && strings.HasPrefix(name, ".") || path.Base(name) == "__pycache__"
 }
 
-// isTaggedCache reports whether a path is a hidden directory that declares itself a cache, as those of pytest,
+// IsTaggedCache reports whether a path is a hidden directory that declares itself a cache, as those of pytest,
 // ruff and mypy do. Visible ones do not count, because Cargo tags the directory of its programs too.
-func isTaggedCache(local string, e filetree.Entry) bool {
+func IsTaggedCache(local string, e filetree.Entry) bool {
 	if !e.Mode.IsDir() || !strings.HasPrefix(path.Base(e.Name), ".") {
 		return false
 	}
@@ -100,7 +100,7 @@ func (d *Dir) Changed(returned map[string]bool, limit int) (names []string, comp
 		switch {
 		case now.Name == "." || returned[now.Name]:
 			return filetree.Descend
-		case isNew && (IsCache(now.Name) || isTaggedCache(d.local(now.Name), now)):
+		case isNew && (IsCache(now.Name) || IsTaggedCache(d.local(now.Name), now)):
 			return filetree.Skip
 		case d.untouched(now.Name, now.Stamp):
 			return filetree.Descend
