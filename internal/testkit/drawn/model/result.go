@@ -90,7 +90,8 @@ func (c *comparison) compare() {
 		c.compareCall()
 		return
 	}
-	if strings.Contains(r.Output, program.ForeignSubject) && !strings.Contains(c.warnings, "{}") {
+	isWarned := strings.Contains(c.warnings+warningsIn(j.firstAttempt().Messages), "{}") // a retry has the same files
+	if strings.Contains(r.Output, program.ForeignSubject) && !isWarned {
 		c.fail(ForeignCheckpoint, nil, "it printed %q", r.Output)
 		return
 	}
