@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/meshnode/meshnode/internal/base/shellword"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 	"github.com/meshnode/meshnode/internal/frontend/parallel/bundle"
 	"github.com/meshnode/meshnode/protocol"
@@ -45,6 +46,26 @@ func (o *Options) addCheckpoint(dir string) (existing []string, err error) {
 	}
 	o.Spec.Require.Labels = append(slices.Clip(o.Spec.Require.Labels), protocol.LabelCheckpoints)
 	return existing, nil
+}
+
+// arrayWarnings returns warnings if the tasks of an array seem to expect each other's files, or may get each other's
+// checkpoints. IsSent means that the checkpoint directory exists here.
+func (o *Options) arrayWarnings(isSent bool) (texts []string) {
+	if len(o.Array.Indexes) == 0 || strings.Contains(o.Checkpoint, placeholder) {
+		return nil
+	}
+	isChain := o.Array.AtOnce == 1 && len(o.Array.Indexes) > 1
+	if isChain && (o.Slurm || o.Checkpoint != "") {
+		texts = append(texts, "the tasks of the array run one at a time, but none gets the files of the one before; "+
+			"to continue a run in parts, submit each part as a job, with --after the previous one")
+	}
+	isShared := isSent || len(o.Spec.After) > 0 || o.Flat // flat tasks return theirs to where the next job gets it
+	if o.Checkpoint != "" && isShared {
+		texts = append(texts, fmt.Sprintf("all tasks of the array have the checkpoint directory %s, so one may resume from another's "+
+			"checkpoint; to give each its own, use --checkpoint %s, where %s stands for $%s",
+			shellword.Quote(o.Checkpoint), shellword.Quote(path.Join(o.Checkpoint, placeholder)), placeholder, shellcmd.ArrayIndexVar))
+	}
+	return texts
 }
 
 // checkpointDirs returns the checkpoint directories of all tasks.

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"testing/fstest"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/data/bundlefile"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -42,6 +43,32 @@ func TestCheckpointDir(t *testing.T) {
 				t.Error("a worker of an earlier release may take the job")
 			}
 		})
+	}
+}
+
+func TestArrayWarnings(t *testing.T) {
+	const chain, shared = "with --after", "--checkpoint 'ckpt/{}'"
+	array, inTurn := Array{Indexes: []int{1, 2}}, Array{Indexes: []int{1, 2}, AtOnce: 1}
+	after := api.JobSpec{After: []protocol.CID{"job"}}
+	for name, c := range map[string]struct {
+		Options
+		isSent bool
+		want   []string
+	}{
+		"no array":           {Options{Checkpoint: "ckpt", Flat: true}, true, nil},
+		"returned apart":     {Options{Checkpoint: "ckpt", Array: array}, false, nil},
+		"returned together":  {Options{Checkpoint: "ckpt", Array: array, Flat: true}, false, []string{shared}},
+		"sent to all":        {Options{Checkpoint: "ckpt", Array: array}, true, []string{shared}},
+		"sent to one":        {Options{Checkpoint: "ckpt", Array: Array{Indexes: []int{2}, AtOnce: 1}}, true, []string{shared}},
+		"from a dependency":  {Options{Checkpoint: "ckpt", Array: array, Spec: after}, false, []string{shared}},
+		"indexed":            {Options{Checkpoint: "ckpt{}", Array: inTurn, Flat: true, Slurm: true}, true, nil},
+		"only limited":       {Options{Array: inTurn, Flat: true}, false, nil},
+		"a chain of Slurm":   {Options{Array: inTurn, Flat: true, Slurm: true}, false, []string{chain}},
+		"a chain that saves": {Options{Checkpoint: "ckpt", Array: inTurn, Flat: true}, false, []string{chain, shared}},
+	} {
+		if got := c.arrayWarnings(c.isSent); !slices.EqualFunc(got, c.want, strings.Contains) {
+			t.Errorf("%s: got %q, want %q", name, got, c.want)
+		}
 	}
 }
 

@@ -95,6 +95,9 @@ func (p *Plan) Pack(to Destination, warn func(string)) (*Job, error) {
 	if o.Workdir == "" {
 		unsentDirs = slices.Concat(unsentDirs, warnUnsent(o, &e, packed, warn))
 	}
+	for _, warning := range o.arrayWarnings(len(rules.Implied) > 0) {
+		warn(warning)
+	}
 	if !o.IsCommand {
 		warnBashOnly(o.Words[0], warn)
 	}
