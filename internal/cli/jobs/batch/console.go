@@ -90,10 +90,14 @@ func (c *console) restart() {
 func (c *console) finish(read func(shellcmd.Sink) (*shellcmd.Outcome, error), receive shellcmd.CreateFunc) (*shellcmd.Outcome, error) {
 	if c.stdout.size+c.stderr.size > 0 {
 		stdout, stderr := &prefixHash{sha256.New(), c.stdout.size}, &prefixHash{sha256.New(), c.stderr.size}
-		if _, err := read(shellcmd.Sink{Stdout: stdout, Stderr: stderr}); err != nil {
+		end, err := read(shellcmd.Sink{Stdout: stdout, Stderr: stderr})
+		if err != nil {
 			return nil, err
 		}
-		if !bytes.Equal(stdout.sum.Sum(nil), c.stdout.sum.Sum(nil)) || !bytes.Equal(stderr.sum.Sum(nil), c.stderr.sum.Sum(nil)) {
+		differs := !bytes.Equal(stdout.sum.Sum(nil), c.stdout.sum.Sum(nil)) || !bytes.Equal(stderr.sum.Sum(nil), c.stderr.sum.Sum(nil))
+		// The report of a script that was stopped between two runs has only files.
+		hasOnlyFiles := end.Signal != 0 && stdout.left == c.stdout.size && stderr.left == c.stderr.size
+		if differs && !hasOnlyFiles {
 			c.restart()
 			c.note("the script ran again; the output of the run that counts follows")
 		}
