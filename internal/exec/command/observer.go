@@ -3,8 +3,10 @@ package command
 import (
 	"bytes"
 	"encoding/gob"
+	"strings"
 	"time"
 
+	"github.com/meshnode/meshnode/internal/exec/redact"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
 )
@@ -29,10 +31,19 @@ type ScriptStart struct {
 	Inputs  []string          // their names, sorted
 	// OwnDir is the script's shellcmd.Command.OwnCheckpointDir.
 	OwnDir string
+	// WorkDir is its shellcmd.Command.WorkDir. It is empty for a Single, whose user writes only the outputs.
+	WorkDir string
+	Secrets []string // see Shown
 	// HasLogFiles means that some outputs are copies of what the script prints. They are complete only after Flush.
 	HasLogFiles bool
 	// Flush waits for what the script has printed. It may be used from one other goroutine, until Ending.
 	Flush subprocess.Flush
+}
+
+// Shown returns the name by which the user knows an entry of the directory, without any secret in it.
+func (s *ScriptStart) Shown(name string) string {
+	e := shellcmd.Command{Dir: s.WorkDir}
+	return strings.ToValidUTF8(redact.String(e.FromWorkDir(name), s.Secrets), "?")
 }
 
 // ScriptExit describes how a script has ended.

@@ -26,12 +26,17 @@ func (o *origins) describe(f shellcmd.File, name string) shellcmd.File {
 	}
 	f.New = added
 	f.Was = was
-	f.Placed = len(o.command.Places) > 0
-	isNamedFromWorkDir := len(o.command.ReturnAs) > 0 || !o.command.Nested()
-	if isNamedFromWorkDir && isWithin(name, o.command.WorkDir()) {
+	return withPlace(o.command, f, name)
+}
+
+// withPlace adds to a returned file where the command has seen the entry of that name.
+func withPlace(e *shellcmd.Command, f shellcmd.File, name string) shellcmd.File {
+	f.Placed = len(e.Places) > 0
+	isNamedFromWorkDir := len(e.ReturnAs) > 0 || !e.Nested()
+	if isNamedFromWorkDir && isWithin(name, e.WorkDir()) {
 		return f
 	}
-	for _, p := range o.command.Places {
+	for _, p := range e.Places {
 		if path.IsAbs(p.Path) && isWithin(name, p.Name) {
 			f.Outside = strings.ToValidUTF8(p.Path+name[len(p.Name):], "?")
 			break

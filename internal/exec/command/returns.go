@@ -21,6 +21,9 @@ const maxMissing = 16
 // returnTime is how long a script that is stopped may take to return its files.
 const returnTime = time.Hour
 
+// stoppedReason is the shellcmd.Outcome.Reason of a script that its job no longer needs.
+const stoppedReason = "it was stopped before it had finished"
+
 // endCommand handles what a command has left below root, however it has ended. The parent discards the report
 // of a command that it has stopped, unless that is a script which will not run again.
 func (h *handler) endCommand(t *task, e *shellcmd.Command, root string, terminated termination, w *shellcmd.ReportWriter, end *shellcmd.Outcome) error {
@@ -29,7 +32,7 @@ func (h *handler) endCommand(t *task, e *shellcmd.Command, root string, terminat
 		if !t.isScript() || !t.endScript(end, terminated) {
 			return nil
 		}
-		markKilled(end, syscall.SIGTERM, "it was stopped before it had finished") // even if it has exited with status 0
+		markKilled(end, syscall.SIGTERM, stoppedReason) // even if it has exited with status 0
 	}
 	if t.isScript() {
 		t.BeginGrace(returnTime)

@@ -10,6 +10,7 @@ package batch
 import (
 	"context"
 	"fmt"
+	"io"
 	"log/slog"
 	"sync"
 	"time"
@@ -20,6 +21,7 @@ import (
 	"github.com/meshnode/meshnode/internal/base/lifetime"
 	"github.com/meshnode/meshnode/internal/data/fileset"
 	"github.com/meshnode/meshnode/internal/data/replica"
+	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 	"github.com/meshnode/meshnode/internal/ipld/dag"
 	"github.com/meshnode/meshnode/internal/job/jobquery"
 	"github.com/meshnode/meshnode/internal/job/leftover"
@@ -58,6 +60,7 @@ type Checkpoints interface {
 	SavedAt(ctx context.Context, job protocol.CID, k protocol.Key, workers []peer.ID) time.Time
 	Previous(ctx context.Context, root protocol.CID, put dag.Putter) (protocol.CID, error)
 	Files(ctx context.Context, root protocol.CID) ([]fileset.Entry, error)
+	Report(ctx context.Context, root protocol.CID, e *shellcmd.Command, w io.Writer) error
 	KeepInherited(ctx context.Context, job protocol.CID, m *protocol.Manifest, version int, root protocol.CID) error
 	FetchInherited(ctx context.Context, job protocol.CID, m *protocol.Manifest) (root protocol.CID, release func(), err error)
 }

@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"maps"
 	"slices"
 	"sort"
 	"strconv"
@@ -38,12 +39,7 @@ func (s *Service) Commands(ctx context.Context, id protocol.CID) ([]api.CommandS
 	if err != nil {
 		return nil, err
 	}
-	stopped := map[int]protocol.CID{}
-	if slices.ContainsFunc(all, func(c command) bool { return c.State == api.CommandUnfinished }) {
-		for _, r := range s.stoppedRuns(ctx, j) {
-			stopped[r.Task.Index] = r.Stopped
-		}
-	}
+	stopped := s.stoppedReports(ctx, j, all)
 	out := make([]api.CommandStatus, len(all))
 	for i, c := range all {
 		if c.State == api.CommandUnfinished {
@@ -52,6 +48,27 @@ func (s *Service) Commands(ctx context.Context, id protocol.CID) ([]api.CommandS
 		out[i] = c.CommandStatus
 	}
 	return out, ctx.Err()
+}
+
+// stoppedReports returns the reports with the files of unfinished commands, by task.
+func (s *Service) stoppedReports(ctx context.Context, j *job, all []command) map[int]protocol.CID {
+	var unfinished []int
+	for _, c := range all {
+		if c.State == api.CommandUnfinished {
+			unfinished = append(unfinished, c.task)
+		}
+	}
+	if len(unfinished) == 0 {
+		return nil
+	}
+
+	reports := map[int]protocol.CID{}
+	for _, r := range s.stoppedRuns(ctx, j) {
+		reports[r.Task.Index] = r.Stopped
+	}
+	waiting := slices.DeleteFunc(unfinished, func(task int) bool { return reports[task].Defined() })
+	maps.Copy(reports, s.reportWaiting(ctx, j, waiting))
+	return reports
 }
 
 // stoppedRuns returns the runs of a job's scripts that were stopped permanently. Of those of one task, the one

@@ -52,7 +52,7 @@ type output struct {
 
 // capture notes the outputs that belong to a checkpoint. It need not examine those that are stored.
 func (d *scriptDir) capture(state listing, temporary bool, stored storedFiles) (*capture, error) {
-	removed := d.removedInputs() // first, so that the outputs include whatever was made of them
+	removed := d.listInputs() // first, so that the outputs include whatever was made of them
 	files, err := d.outputs()
 	if err != nil {
 		return nil, err
@@ -153,6 +153,15 @@ func (d *scriptDir) settle(c *capture) error {
 		c.settled = time.Now()
 	}
 	return nil
+}
+
+// size returns the bytes of the checkpoint with its outputs.
+func (c *capture) size() int64 {
+	n := c.state.size() + c.stdout
+	for _, o := range c.outputs {
+		n += o.Size
+	}
+	return n
 }
 
 // doubts names the outputs that may lack work from before the checkpoint, or hold some from after it.

@@ -38,6 +38,7 @@ type contents struct {
 type lists struct {
 	doubts  []string
 	removed []string
+	omitted []string // as the user knows them
 	ownDir  string
 }
 
@@ -46,6 +47,9 @@ func (l lists) store(ctx context.Context, set *fileset.Builder) error {
 	texts := map[string]string{
 		doubtsName:  strings.ToValidUTF8(strings.Join(doubts[:min(len(doubts), maxDoubts)], "\x00"), "?"),
 		removedName: strings.Join(l.removed, "\x00"),
+	}
+	if omitted := slices.Compact(slices.Sorted(slices.Values(l.omitted))); len(omitted) > 0 {
+		texts[omittedName] = strings.Join(omitted[:min(len(omitted), maxOmitted+1)], "\x00")
 	}
 	if l.ownDir != "" {
 		texts[ownDirName] = l.ownDir
@@ -71,10 +75,24 @@ func (l *lists) read(ctx context.Context, get dag.Getter, e fileset.Entry) error
 		l.doubts = items
 	case removedName:
 		l.removed = items
+	case omittedName:
+		l.omitted = items
 	case ownDirName:
 		l.ownDir = text.String()
 	}
 	return err
+}
+
+// warnings returns those of a run that resumes.
+func (l lists) warnings() (texts []string) {
+	if len(l.omitted) > 0 {
+		texts = append(texts, omittedWarning(l.omitted))
+	}
+	if len(l.doubts) > 0 {
+		texts = append(texts, "the script resumed from a checkpoint that it wrote while these outputs were changing, "+
+			"so check them for missing or repeated parts: "+strings.Join(l.doubts, ", "))
+	}
+	return texts
 }
 
 // removedFor returns the removed inputs that concern a rank. Those outside the checkpoint are the first rank's.

@@ -10,6 +10,9 @@
 // the records of tasks that did not succeed remain for a few days, so that a retry can use them, and
 // while the job may reopen (maintain.go).
 //
+// Saves keep to a rate (pace.go). Each names the files that the script has written and that it lacks (omitted.go).
+// If a job ends while a script waits to run again, its outputs come back from its checkpoint (report.go).
+//
 // A record names its run, and its file set holds only what that run had restored and written. If a task
 // runs on both sides of a partition, the records of the run that goes on prevail (publisher.go), and
 // history.go decides which ones a new run may use.

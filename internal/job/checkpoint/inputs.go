@@ -10,53 +10,72 @@ import (
 	"github.com/meshnode/meshnode/internal/sys/filetree"
 )
 
-// inputDir is a directory with inputs of a script. It is listed again only after it has changed, so that
+// inputDir is a directory that a script got. It is listed again only after it has changed, so that
 // a capture does not cost a system call for each file of a data set.
 type inputDir struct {
-	inputs  []string
+	inputs []string
+
+	// These are as of the latest capture.
 	removed []string
+	added   []string // the entries that the script has created
 	listed  time.Time
 }
 
-// groupInputs returns the directories of the named inputs, by name.
+// groupInputs returns the task's directory and those that lead to the named inputs, by name.
 func groupInputs(names []string) map[string]*inputDir {
-	dirs := map[string]*inputDir{}
+	dirs := map[string]*inputDir{".": {}}
 	for _, name := range names {
 		parent := path.Dir(name)
-		if dirs[parent] == nil {
-			dirs[parent] = &inputDir{}
+		for dir := parent; dirs[dir] == nil; dir = path.Dir(dir) {
+			dirs[dir] = &inputDir{}
 		}
 		dirs[parent].inputs = append(dirs[parent].inputs, name)
 	}
 	return dirs
 }
 
-// removedInputs returns the sorted inputs that the script has removed or renamed.
-func (d *scriptDir) removedInputs() (names []string) {
+// listInputs updates the directories that have changed. It returns the sorted inputs that the script has removed
+// or renamed.
+func (d *scriptDir) listInputs() (removed []string) {
 	for name, dir := range d.inputs {
 		if info, err := d.Stat(name); err != nil || !filetree.StampOf(info).SettledAt(dir.listed) {
-			dir.listed = time.Now()
-			dir.removed = d.absent(name, dir.inputs)
+			d.relist(name, dir)
 		}
-		names = append(names, dir.removed...)
+		removed = append(removed, dir.removed...)
 	}
-	slices.Sort(names)
-	return slices.Compact(names)
+	slices.Sort(removed)
+	return slices.Compact(removed)
 }
 
-// absent returns those of the entries that a directory lacks. One that cannot be read lacks none.
-func (d *scriptDir) absent(name string, entries []string) []string {
+// relist compares a directory with its inputs. One that cannot be read has no changes.
+func (d *scriptDir) relist(name string, dir *inputDir) {
+	*dir = inputDir{inputs: dir.inputs, listed: time.Now()}
+	entries, err := d.readNames(name)
+	if err != nil && !filetree.IsAbsent(err) {
+		return
+	}
+
+	absent := map[string]bool{}
+	for _, input := range dir.inputs {
+		absent[input] = true
+	}
+	for _, base := range entries {
+		entry := path.Join(name, base)
+		if !absent[entry] && d.inputs[entry] == nil {
+			dir.added = append(dir.added, entry)
+		}
+		delete(absent, entry)
+	}
+	for input := range absent {
+		dir.removed = append(dir.removed, input)
+	}
+}
+
+func (d *scriptDir) readNames(name string) ([]string, error) {
 	dir, err := d.OpenFile(name, os.O_RDONLY|syscall.O_DIRECTORY, 0)
-	if filetree.IsAbsent(err) {
-		return entries
-	} else if err != nil {
-		return nil
+	if err != nil {
+		return nil, err
 	}
 	defer dir.Close()
-	present, err := dir.Readdirnames(-1)
-	slices.Sort(present)
-	return slices.DeleteFunc(slices.Clone(entries), func(entry string) bool {
-		_, found := slices.BinarySearch(present, path.Base(entry))
-		return found || err != nil
-	})
+	return dir.Readdirnames(-1)
 }

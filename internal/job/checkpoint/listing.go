@@ -98,6 +98,7 @@ type scriptDir struct {
 	command.ScriptStart
 	physical string // Dir without symbolic links, as the script's getcwd returns it
 	inputs   map[string]*inputDir
+	edits    inputEdits
 	versions versions
 }
 
@@ -118,7 +119,7 @@ func openScriptDir(start command.ScriptStart, restored versions) (*scriptDir, er
 		}
 	}
 	root, err := os.OpenRoot(start.Dir)
-	return &scriptDir{root, start, physical, groupInputs(removable), restored}, err
+	return &scriptDir{Root: root, ScriptStart: start, physical: physical, inputs: groupInputs(removable), versions: restored}, err
 }
 
 // scan appends an entry and its descendants to files, as far as filter keeps them. It leaves out special files.
@@ -228,11 +229,19 @@ func (d *scriptDir) outputs() (files listing, err error) {
 	}
 	for _, e := range files { // only those so far
 		target, inside := linkTarget(e.File, d.OwnDir)
-		if inside && !slices.ContainsFunc(d.Returns, func(r shellcmd.Return) bool { _, selected := r.Match(target); return selected }) {
+		if inside && !d.isReturned(target) {
 			err = cmp.Or(err, add(shellcmd.Return{Base: target}))
 		}
 	}
 	return files, err
+}
+
+// isReturned reports whether the script returns an entry if it has written it.
+func (d *scriptDir) isReturned(name string) bool {
+	return slices.ContainsFunc(d.Returns, func(r shellcmd.Return) bool {
+		_, selected := r.Match(name)
+		return selected
+	})
 }
 
 // linkTarget returns what a link leads to, and whether that is in the script's directory but not its checkpoint.

@@ -67,6 +67,7 @@ func (p *Part) Watch(ctx context.Context, start command.ScriptStart) {
 		defer p.startDefending(ctx)()
 	default:
 		start.Returns = nil
+		start.WorkDir = "" // a restart warns of all that this rank has written
 	}
 	p.watch(ctx, start, func(observed error) (bool, error) { return p.step(ctx, observed) })
 }

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"strings"
 
 	"github.com/meshnode/meshnode/internal/data/fileset"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
@@ -58,9 +57,7 @@ func (s *Service) restoreNewest(ctx context.Context, w task.Work, to *workspace.
 		note("no live node has " + found[0].name())
 	}
 	note("resuming from " + r.name())
-	if len(v.base.doubts) > 0 {
-		warning := "the script resumed from a checkpoint that it wrote while these outputs were changing, " +
-			"so check them for missing or repeated parts: " + strings.Join(v.base.doubts, ", ")
+	for _, warning := range v.base.warnings() {
 		to.Warnings = append(to.Warnings, warning)
 		note("warning: " + warning)
 	}

@@ -24,11 +24,6 @@ const (
 	// confirmAfter is how long a script must survive a snapshot before the snapshot counts. Killing a
 	// script closes its files, which makes a half-written one look complete.
 	confirmAfter = 400 * time.Millisecond
-	// After a save that took t, the next one waits for restFactor*t, at least minRest, and long enough to
-	// stay below maxRate bytes a second. That bounds the load, and the old versions that await collection.
-	restFactor = 2
-	minRest    = 250 * time.Millisecond
-	maxRate    = 4 << 20
 	// preferExact is how long a checkpoint whose outputs match it is preferred to newer ones whose outputs
 	// may be ahead of them.
 	preferExact = 10 * time.Second
@@ -67,7 +62,7 @@ type saver struct {
 
 	pending *capture
 	staged  *snapshot
-	rested  time.Time            // when the next snapshot may begin
+	pace    pace
 	opened  map[string]time.Time // when each output was first found open
 	// unsaved is since when the checkpoint has been found to differ from the committed one, or zero.
 	unsaved time.Time
@@ -143,7 +138,7 @@ func (v *saver) watch(ctx context.Context, start command.ScriptStart, advance fu
 }
 
 // isResting reports whether a checkpoint only waits because the last one was large.
-func (v *saver) isResting() bool { return v.stored != nil && time.Now().Before(v.rested) }
+func (v *saver) isResting() bool { return v.stored != nil && v.pace.isResting(time.Now()) }
 
 // observe captures a new checkpoint, or checks whether the pending one has settled.
 func (v *saver) observe(ctx context.Context, flush subprocess.Flush) error {
@@ -249,7 +244,8 @@ func (v *saver) advance(ctx context.Context) (committed bool, err error) {
 	switch s, c := v.staged, v.pending; {
 	case s != nil && time.Since(s.made) >= confirmAfter:
 		err = v.commit(ctx)
-		v.rest(began, s)
+		s.took += time.Since(began)
+		v.pace.charge(time.Now(), s.effort)
 		return err == nil, err
 	case s == nil && c != nil && v.mayStage(c, began):
 		return false, v.stage(ctx)
@@ -259,25 +255,21 @@ func (v *saver) advance(ctx context.Context) (committed bool, err error) {
 
 // mayStage reports whether it is time to store a capture.
 func (v *saver) mayStage(c *capture, now time.Time) bool {
-	if c.settled.IsZero() || !now.After(v.rested) {
+	hasParts := len(c.state) > 1 // a single file is always whole
+	isDue := !v.pace.isResting(now) || hasParts && v.pace.allowsFollowUp(now, v.unsaved)
+	if c.settled.IsZero() || !isDue {
 		return false
 	}
 	return v.isWanted(c) && len(v.awaited(c)) == 0
 }
 
-// rest delays the next snapshot after work on s that began at the given time.
-func (v *saver) rest(began time.Time, s *snapshot) {
-	took := time.Since(began) + s.took
-	v.rested = time.Now().Add(max(minRest, restFactor*took, time.Duration(s.read/maxRate)*time.Second))
-}
-
 // stage turns the pending capture into a snapshot.
 func (v *saver) stage(ctx context.Context) error {
-	began := time.Now()
 	s, err := v.dir.snapshot(ctx, v.pending, v.cfg.Store.Hold(), v.stored)
+	s.took = time.Since(s.began)
 	if err != nil {
 		s.hold.Release()
-		v.rest(began, s)
+		v.pace.charge(time.Now(), s.effort)
 		if ctx.Err() == nil { // otherwise Finish tries again
 			v.pending = nil
 		}
@@ -286,7 +278,6 @@ func (v *saver) stage(ctx context.Context) error {
 	v.unstage()
 	v.staged = s
 	v.pending = nil
-	s.took = time.Since(began)
 	return nil
 }
 
@@ -332,7 +323,7 @@ func (v *saver) publish(ctx context.Context, root protocol.CID) error {
 	return nil
 }
 
-// complete stores a snapshot's file set, with the standard output, the doubts and the removed inputs.
+// complete stores a snapshot's file set, with the standard output and the lists.
 func (v *saver) complete(ctx context.Context, s snapshot) (protocol.CID, error) {
 	doubts := slices.Concat(v.base.doubts, s.doubts()) // they last, because the outputs have kept any error
 	mayLack := s.stdoutLacks || v.spool.failure() != nil
@@ -344,7 +335,8 @@ func (v *saver) complete(ctx context.Context, s snapshot) (protocol.CID, error) 
 	if _, err := s.set.Add(ctx, shellcmd.File{Name: stdoutName, Size: s.stdout}, v.spool.first(s.stdout)); err != nil {
 		return "", err
 	}
-	if err := (lists{doubts, s.removed, v.dir.OwnDir}).store(ctx, &s.set); err != nil {
+	omitted := slices.Concat(v.base.omitted, s.omitted) // what an earlier run wrote is still missing
+	if err := (lists{doubts, s.removed, omitted, v.dir.OwnDir}).store(ctx, &s.set); err != nil {
 		return "", err
 	}
 	return s.set.Finish(ctx)
@@ -379,11 +371,8 @@ func (v *saver) saveLast(ctx context.Context, terminated bool, exit command.Scri
 	if c := v.pending; terminated && c != nil && !c.settled.IsZero() {
 		settled = c
 	}
-	// A launcher such as torchrun survives a signal that kills the writer, so its exit proves nothing.
-	wasWriting := terminated && v.pending != nil && settled == nil
-	mayBeCutOff := wasWriting && v.dir.OwnDir != ""
 	err := v.observe(ctx, flushed)
-	if c := v.pending; c != nil && !mayBeCutOff {
+	if c := v.pending; c != nil {
 		c.stdout = max(c.stdout, c.stdoutBefore)
 		writtenByScript := exitedByItself || exit.Intact && c.state.changed().After(exit.Since)
 		settledInTime := c == settled

@@ -270,6 +270,42 @@ func TestCheckpointAroundASignalOfTheMachine(t *testing.T) {
 	}
 }
 
+func TestOpenFileAtSIGTERM(t *testing.T) {
+	for name, c := range map[string]struct {
+		handlerWrites []string
+		want          string
+	}{
+		"the program saves beside its log": {[]string{"d/step"}, "d/step"},
+		"the writer is killed":             {nil, ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			resume(t, func(s *script) {
+				s.saver.dir.OwnDir = "d"
+				s.write("d/")
+				f, err := os.Create(s.path("d/open"))
+				jobtest.Must(s.t, err)
+				if _, known := filetree.OpenForWriting(f); !known {
+					needs.NotRun(s.t, "this system cannot tell whether a file is open for writing")
+				}
+				if err := s.look(); !errors.Is(err, errBusy) {
+					s.t.Errorf("while the file is open: %v", err)
+				}
+
+				filetree.AwaitTick()
+				signaled := filetree.Now()
+				filetree.AwaitTick()
+				s.write(c.handlerWrites...)
+				jobtest.Must(s.t, f.Close())
+				s.Finish(s.t.Context(), true, command.ScriptExit{Intact: true, Since: signaled})
+			}, func(s *script) {
+				if got := s.read("d/step"); got != c.want || s.root.Defined() != (c.want != "") {
+					s.t.Errorf("restored %v, want %q", s.saved, c.want)
+				}
+			})
+		})
+	}
+}
+
 func TestOtherWaysToSave(t *testing.T) {
 	outside := filepath.Join(t.TempDir(), "file")
 	resume(t, func(s *script) {

@@ -20,6 +20,7 @@ const (
 	stdoutName  = runDir + "/stdout"
 	doubtsName  = runDir + "/doubts"  // the outputs that may not match the checkpoint, separated by NUL bytes
 	removedName = runDir + "/removed" // the inputs that the script had removed, separated likewise
+	omittedName = runDir + "/omitted" // some files that it had written and that the set lacks, likewise
 	ownDirName  = runDir + "/dir"     // the name of the script's own checkpoint directory, if it has one
 	// These exist only for a script on several nodes; see contents.
 	ranksDir    = runDir + "/ranks"
@@ -42,12 +43,12 @@ func (s storedFiles) find(e entry) (protocol.CID, bool) {
 // snapshot is a capture whose files are in the store.
 type snapshot struct {
 	*capture
-	hold   *storage.Hold
-	set    fileset.Builder
-	stored storedFiles
-	read   int64         // the bytes of the files that had changed
-	took   time.Duration // to read them
-	made   time.Time     // when the last was read
+	effort
+	hold    *storage.Hold
+	set     fileset.Builder
+	stored  storedFiles
+	omitted []string
+	made    time.Time // when the last file was read
 }
 
 // snapshot stores the files of a capture, except those that are in before. It fails with errBusy unless
@@ -55,6 +56,7 @@ type snapshot struct {
 // because the open one stays intact. Even after an error, the caller must release the hold.
 func (d *scriptDir) snapshot(ctx context.Context, c *capture, hold *storage.Hold, before storedFiles) (*snapshot, error) {
 	s := &snapshot{capture: c, hold: hold, set: fileset.Builder{Put: hold}, stored: storedFiles{}}
+	s.effort = effort{began: time.Now(), size: c.size()}
 	for _, e := range c.state {
 		if e.sent {
 			continue
@@ -74,6 +76,7 @@ func (d *scriptDir) snapshot(ctx context.Context, c *capture, hold *storage.Hold
 		}
 	}
 	s.made = time.Now()
+	s.omitted = d.omitted(c)
 	return s, nil
 }
 
