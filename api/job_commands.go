@@ -108,6 +108,8 @@ type Retried struct {
 	// they continue from it. Neither is set if RetrySpec.Resume is false.
 	Checkpoints int  `json:"checkpoints,omitempty"`
 	Resumed     bool `json:"resumed,omitempty"`
+	// Shadowed lists the changed files in RetrySpec.Folders of which a checkpoint has its own version. That counts.
+	Shadowed []string `json:"shadowed,omitempty"`
 	// Without lists the dependencies that were removed or have expired, whose files the retry lacks.
 	Without []protocol.CID `json:"without,omitempty"`
 }

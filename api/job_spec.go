@@ -96,6 +96,8 @@ type JobSpec struct {
 	After []protocol.CID `json:"after,omitempty"`
 	// Conditions, if set, says for each job of After how it must end instead. Only scripts can have them.
 	Conditions []protocol.Condition `json:"conditions,omitempty"`
+	// Overrides names the sent files that a script gets instead of the versions that the jobs of After have returned.
+	Overrides protocol.Overrides `json:"overrides,omitempty"`
 	// Expire limits the run time of the job. The default is 24 hours.
 	Expire time.Duration `json:"expire,omitempty"`
 	// Keep is how long the result is retained after that. The default is 7 days.

@@ -82,6 +82,8 @@ type Manifest struct {
 	After      []CID       `cbor:"after,omitempty"`
 	Conditions []Condition `cbor:"conditions,omitempty"`
 	Retry      *Retry      `cbor:"retry,omitempty"`
+	// Overrides needs no version, because only workers use it; see LevelOverrides.
+	Overrides Overrides `cbor:"overrides,omitempty"`
 	// Early means that the submitter's node is the job's first coordinator, and may run its tasks
 	// before the commit. A node that ignores this waits for the commit, and at worst repeats tasks.
 	Early bool `cbor:"early,omitempty"`
@@ -237,7 +239,7 @@ func (m *Manifest) check() error {
 	if err := cmp.Or(m.Policy.check(), m.Require.Check(), checkEnv(m.Env), m.Secrets.check(), m.LeftOut.check()); err != nil {
 		return err
 	}
-	if err := cmp.Or(m.checkRanks(), m.checkService(), m.checkSchedule(), m.checkConditions()); err != nil {
+	if err := cmp.Or(m.checkRanks(), m.checkService(), m.checkSchedule(), m.checkConditions(), m.Overrides.Check()); err != nil {
 		return err
 	}
 	switch parts := cmp.Or(m.checkChosen(), m.checkContent(), m.checkBatch(), m.checkStored(), m.checkMounts()); {

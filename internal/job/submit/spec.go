@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"fmt"
 	"runtime"
+	"slices"
 	"strings"
 	"time"
 
@@ -142,8 +143,11 @@ func NewManifest(now time.Time, spec *api.JobSpec, stages []protocol.Stage) *pro
 		},
 		Policy: spec.Policy, Require: spec.Require, Env: spec.Env, Access: spec.Access, LeftOut: spec.LeftOut,
 		Ranks: spec.Ranks, Service: spec.Service, Schedule: spec.Schedule,
-		After: spec.After, Conditions: spec.Conditions,
+		After: spec.After, Conditions: spec.Conditions, Overrides: spec.Overrides,
 		Created: now, RunUntil: runUntil, KeepUntil: runUntil.Add(orDefault(spec.Keep, protocol.KeepFor)),
+	}
+	if len(m.Overrides) > 0 { // an earlier worker would give the script the versions that the user has changed
+		m.Require.Labels = slices.Concat(m.Require.Labels, []string{protocol.LevelOverrides.Label()})
 	}
 	applyMounts(m)
 	applyAccess(m)

@@ -101,20 +101,15 @@ func describeResources(p *api.Peer, has protocol.Needs, used protocol.Usage) {
 	}
 }
 
-// featureLabels are the automatic labels of every node of this release. The first are the first to be left out.
-var featureLabels = []string{
-	protocol.LabelPreemption, protocol.LabelCheckpoints, protocol.LabelSchedules, protocol.LabelSealedEnv, protocol.LabelPlaces,
-	protocol.LabelEnvironments, protocol.LabelFileSets, protocol.LabelResident,
-}
-
 // WithPlatform returns a node's labels followed by the automatic ones, if there is room for them.
 func WithPlatform(labels []string, os, arch string) []string {
 	if len(labels)+2 > protocol.MaxLabels {
 		return labels
 	}
-	room := min(protocol.MaxLabels-2-len(labels), len(featureLabels))
+	level := protocol.CurrentLevel.Labels() // the newest are the first to be left out
+	room := min(protocol.MaxLabels-2-len(labels), len(level))
 	platform := []string{"os=" + os, "arch=" + arch} // earlier releases expect it last
-	return slices.Concat(labels, featureLabels[len(featureLabels)-room:], platform)
+	return slices.Concat(labels, level[len(level)-room:], platform)
 }
 
 // splitLabels reverses WithPlatform. It omits the labels of capabilities, which users never name.

@@ -121,10 +121,10 @@ func (n *Node) obstacle(needs protocol.Needs) (protocol.Lack, string) {
 	}
 	for _, l := range needs.Labels {
 		if !slices.Contains(n.Has.Labels, l) {
-			switch l {
-			case protocol.LabelResident, protocol.LabelFileSets, protocol.LabelSchedules, protocol.LabelEnvironments,
-				protocol.LabelCheckpoints, protocol.LabelPreemption:
+			if slices.Contains(protocol.CurrentLevel.Labels(), l) {
 				return protocol.LackOther, "it runs an earlier release (update it)"
+			}
+			switch l {
 			case protocol.LabelRanks:
 				return protocol.LackOther, "it cannot run ranks (update it)"
 			case protocol.LabelRankNetwork:
