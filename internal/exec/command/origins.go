@@ -49,7 +49,7 @@ func withPlace(e *shellcmd.Command, f shellcmd.File, name string) shellcmd.File 
 // caller has not sent that directory.
 func (o *origins) inherited(name string) (count int) {
 	for up := 1; name != "." && !o.isPlace(name); up, name = up+1, path.Dir(name) {
-		if o.dir.after[name] {
+		if o.dir.inherited.Returned[name] {
 			count = up
 		}
 	}

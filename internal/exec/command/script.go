@@ -36,7 +36,7 @@ func (h *handler) startScript(t *task, e *shellcmd.Command, end *shellcmd.Outcom
 	if start.Placed, err = h.dir.Restore(append(saved.Files, empty)); err == nil {
 		err = h.withhold(e, saved, start.Returns)
 	}
-	end.Warnings = slices.Concat(h.dir.warnings, saved.Warnings)
+	end.Warnings = slices.Concat(h.dir.inherited.Warnings, saved.Warnings)
 	if err == nil && t.Single != nil {
 		err = h.describeRestored(saved)
 	}

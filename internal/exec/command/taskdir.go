@@ -18,8 +18,7 @@ import (
 // taskDir is a child's workspace, and what the sources of its files have to report.
 type taskDir struct {
 	workspace.Dir
-	warnings []string        // of the shared files
-	after    map[string]bool // the names of those that earlier jobs returned
+	inherited workspace.Inherited
 }
 
 // fill provides the directory of a command with its files. It reads those that the command lists from in.
@@ -29,6 +28,9 @@ func (d *taskDir) fill(t *task, e *shellcmd.Command, in io.Reader) error {
 	if key != "" {
 		key += fmt.Sprintf("%q %d %x", e.WorkDir(), e.SetDepth, protocol.Encode(e.Shared))
 	}
+	if key != "" && t.Files.After != "" {
+		key += " " + string(shellcmd.Append(nil, &shellcmd.Command{Files: e.Files})) // they take part in the merge
+	}
 	if err := d.Share(key, func() ([]workspace.File, error) { return d.list(t, e) }); err != nil {
 		return err
 	}
@@ -37,7 +39,7 @@ func (d *taskDir) fill(t *task, e *shellcmd.Command, in io.Reader) error {
 	}
 	for _, f := range e.Files {
 		var err error
-		if d.after[f.Name] {
+		if d.inherited.Replaced[f.Name] {
 			_, err = io.CopyN(io.Discard, in, f.Size)
 		} else {
 			err = d.Add(f, in)
@@ -66,18 +68,8 @@ func (d *taskDir) list(t *task, e *shellcmd.Command) ([]workspace.File, error) {
 	if err != nil {
 		return nil, err
 	}
-	after, err := workspace.ReadSource(t.Files.After, e.WorkDir())
-	if err != nil {
-		return nil, err
-	}
-	d.warnings, d.after = after.Warnings, nil
-	if len(after.Files) > 0 {
-		d.after = map[string]bool{}
-	}
-	for _, f := range after.Files {
-		d.after[f.Name] = true
-	}
-	return slices.Concat(files, set.Files, after.Files), nil
+	files, d.inherited, err = workspace.ReadInherited(t.Files.After, e, append(files, set.Files...), t.Files.Overrides)
+	return files, err
 }
 
 // openTaskDir provides a filled directory for a command. It blocks forever if the child is exiting.

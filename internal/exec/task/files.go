@@ -63,6 +63,7 @@ func (t *running) shareFiles(ctx context.Context, p *protocol.Program, shipped [
 		}
 	}
 	if m.Traits().Scripts && len(m.After) > 0 && t.r.cfg.Returned != nil {
+		files.Overrides = m.Overrides
 		files.After, releaseAfter, err = t.fetchReturned(ctx, files.Owner)
 		if err != nil {
 			releaseSet()

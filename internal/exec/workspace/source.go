@@ -34,6 +34,8 @@ type Source struct {
 	Warnings []string
 	// Removed lists the inputs that the run which saved these files had removed.
 	Removed []string
+	// Histories says what the jobs that returned these files did to each path; see Note.
+	Histories map[string]History
 	// ID tells this source from earlier ones in its directory.
 	ID string
 
@@ -100,6 +102,11 @@ func ReadSource(dir, under string) (*Source, error) {
 			f.content = s.ID + f.Path
 			f.Path = filepath.Join(dir, f.Path)
 		}
+	}
+	histories := s.Histories
+	s.Histories = make(map[string]History, len(histories))
+	for name, h := range histories {
+		s.Histories[path.Join(under, name)] = h
 	}
 	return s, err
 }

@@ -142,10 +142,12 @@ func (in *inheritance) find(ctx context.Context, id protocol.CID) (*ancestor, er
 func (in *inheritance) extract(ctx context.Context, a *ancestor) error {
 	create := func(f shellcmd.File) (io.WriteCloser, error) {
 		last, known := in.writers[f.Name]
+		if f.Removed && known && !in.before[a.id][last] { // the job has not seen that version
+			return nil, nil
+		}
+		in.to.Note(a.id, f)
 		if f.Removed {
-			if known && in.before[a.id][last] { // the job has not seen any other version
-				in.removed[f.Name] = true
-			}
+			in.removed[f.Name] = true
 			return nil, nil
 		}
 		delete(in.removed, f.Name)
