@@ -19,6 +19,7 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/lifetime"
+	"github.com/meshnode/meshnode/internal/base/merge"
 	"github.com/meshnode/meshnode/internal/data/fileset"
 	"github.com/meshnode/meshnode/internal/data/replica"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
@@ -59,6 +60,8 @@ type Checkpoints interface {
 	Fetch(ctx context.Context, job protocol.CID, m *protocol.Manifest, k protocol.Key) (root protocol.CID, release func(), err error)
 	SavedAt(ctx context.Context, job protocol.CID, k protocol.Key, workers []peer.ID) time.Time
 	Previous(ctx context.Context, root protocol.CID, put dag.Putter) (protocol.CID, error)
+	Rebase(ctx context.Context, root protocol.CID, inputs merge.Listing, winner merge.Outcome, put dag.Putter) (
+		_ protocol.CID, conflicts []string, err error)
 	Files(ctx context.Context, root protocol.CID) ([]fileset.Entry, error)
 	Report(ctx context.Context, root protocol.CID, e *shellcmd.Command, w io.Writer) error
 	KeepInherited(ctx context.Context, job protocol.CID, m *protocol.Manifest, version int, root protocol.CID) error

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/base/merge"
 	"github.com/meshnode/meshnode/internal/data/bundlefile"
 	"github.com/meshnode/meshnode/internal/data/fileset"
 	"github.com/meshnode/meshnode/internal/data/replica"
@@ -35,6 +36,11 @@ type edit struct {
 	files   map[string]*replacement // by the name that the commands use
 	folders []string                // those that are replaced as a whole, without the ones below them
 	set     protocol.CID            // the job's file set with those replaced, if it has one
+
+	// These have the new versions, by their names in the task's directory. The user has named the first, and the others
+	// have changed in the folders.
+	named, inFolders merge.Listing
+	workDir          string // that of the commands
 }
 
 // replacement is the new version of a file.
@@ -43,6 +49,8 @@ type replacement struct {
 	exec   bool
 	offset int64 // in the retry's file
 	used   bool
+	// unchanged means that it only comes along with a directory, and that the job already has its content.
+	unchanged bool
 }
 
 // newEdit stores the new versions of files.
@@ -60,12 +68,14 @@ func (s *Service) newEdit(ctx context.Context, hold *storage.Hold, j *job, spec 
 	if err != nil {
 		return nil, err
 	}
+	scriptName := ""
 	if spec.Script != nil {
 		script := api.Replacement{Name: j.scriptName(first.command, shared, path.Clean(spec.Script.Name)), Path: spec.Script.Path}
 		if len(spec.Folders) > 0 { // one of them may have the old script
 			files = slices.DeleteFunc(files, func(f api.Replacement) bool { return f.Name == script.Name })
 		}
 		files = append(files, script)
+		scriptName = script.Name
 	}
 	for _, f := range files {
 		name := path.Clean(f.Name)
@@ -82,9 +92,11 @@ func (s *Service) newEdit(ctx context.Context, hold *storage.Hold, j *job, spec 
 		}
 		e.files[name] = &replacement{Part: unixfs.Part{CID: stored.CID, Size: content.Size()}, exec: stored.Exec}
 	}
+	sent := maps.Clone(shared)
 	if err := e.replaceFolders(first.command, shared, spec); err != nil {
 		return nil, err
 	}
+	e.listChanges(first.command, sent, path.Clean(scriptName))
 	return e, e.replaceInSet(ctx, shared)
 }
 
@@ -254,7 +266,9 @@ func (r *replacement) describe(f *shellcmd.File) {
 	if f.Attrs == nil {
 		return
 	}
-	f.Attrs.Seconds = time.Now().Unix()
+	if !r.unchanged {
+		f.Attrs.Seconds = time.Now().Unix()
+	}
 	if f.Exec {
 		f.Attrs.Perm |= 0o100
 	}

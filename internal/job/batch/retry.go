@@ -100,6 +100,7 @@ func (s *Service) retry(ctx context.Context, j *job, spec api.RetrySpec) (api.Re
 		m.After, gone = s.remainingDependencies(ctx, j)
 		m.Conditions = conditionsFor(j.manifest, m.After)
 	}
+	edit.override(&m)
 	if spec.Timeout > 0 && m.Traits().Scripts {
 		m.Policy.TimeLimit = edit.last.TimeLimit(m.Policy.Tries, protocol.MaxLife) // all scripts of a job have the same
 	}
@@ -119,6 +120,9 @@ func (s *Service) retry(ctx context.Context, j *job, spec api.RetrySpec) (api.Re
 		if err := s.stepBack(ctx, m.Retry.Checkpoints, hold); err != nil {
 			return api.Retried{}, err
 		}
+	}
+	if out.Shadowed, err = s.rebase(ctx, m.Retry.Checkpoints, edit); err != nil {
+		return api.Retried{}, err
 	}
 	m.Inputs = append(m.Inputs, slices.Compact(slices.Sorted(maps.Values(m.Retry.Checkpoints)))...)
 	for _, root := range m.Closure() { // no other node has the whole of a new file
