@@ -113,8 +113,10 @@ func (j *Job) Fetch(ctx context.Context, dir string) error {
 		return err
 	}
 
-	files := &receive.Receiver{Dir: dir, Existing: receive.Refuse, Own: sent.IsOwn(ctx, j.Node, status, j.Node.ID())}
+	attempts, own := sent.Attempts(ctx, j.Node, status, j.Node.ID())
+	files := &receive.Receiver{Dir: dir, Existing: receive.Refuse, Own: own, Memory: receive.Recall(dir, attempts)}
 	defer files.Report(j.messages())
+	defer files.Finish()
 	inputs := sent.NewJob(inputSource{j.Node, j.Node.Batch()}, j.ID)
 	var lost effects.Lost
 	for _, task := range tasks {
@@ -122,13 +124,13 @@ func (j *Job) Fetch(ctx context.Context, dir string) error {
 		if !report.Defined() {
 			continue // failure reports it
 		}
-		known := receive.Sent{Inputs: inputs.Command(ctx, task.Index)}
+		known := receive.Sent{Job: j.ID, Task: task.Index, Inputs: inputs.Command(ctx, task.Index)}
 		create := func(f shellcmd.File) (io.WriteCloser, error) {
 			return files.Merge(f, filepath.Join(dir, filepath.FromSlash(f.Name)), known)
 		}
 		end, err := j.readReport(ctx, report, shellcmd.Sink{File: create, Stderr: &lost.Modules})
 		if err == nil && status.RetryOf.Defined() {
-			err = files.FinishRetry(known.Inputs)
+			err = files.FinishRetry(known, !end.Failed())
 		}
 		if err != nil {
 			return fmt.Errorf("reading the files of task %d: %w", task.Index, err)

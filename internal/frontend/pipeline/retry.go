@@ -8,10 +8,12 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"slices"
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/base/location"
+	"github.com/meshnode/meshnode/internal/frontend/dirrecord"
 	"github.com/meshnode/meshnode/internal/frontend/parallel/bundle"
 	"github.com/meshnode/meshnode/internal/frontend/sbatch"
 	"github.com/meshnode/meshnode/internal/net/mesh/datadir"
@@ -72,7 +74,26 @@ func (p *Steps) SubmitRetry(ctx context.Context, plan RetryPlan) (api.Retried, e
 	if errors.Is(err, api.ErrNotFinished) {
 		err = cause.WithHint(err, fmt.Sprintf("wait for it with: meshnode job wait %[1]s, or end it with: meshnode job cancel %[1]s", plan.Job))
 	}
+	if err == nil {
+		noteRetry(retried.Job, plan)
+	}
 	return retried, err
+}
+
+// noteRetry adds a retry to the record of the working directory. It has the inputs of the earlier job, and the new files.
+func noteRetry(job protocol.CID, plan RetryPlan) {
+	record := dirrecord.Of(".")
+	inputs := record.Sent(plan.Job)
+	replaced := plan.Spec.Files
+	if plan.Spec.Script != nil {
+		replaced = append(slices.Clip(replaced), *plan.Spec.Script)
+	}
+	for _, f := range replaced {
+		if info, err := os.Stat(f.Path); err == nil && inputs != nil {
+			inputs[record.Key(f.Path)] = dirrecord.InputOf(info)
+		}
+	}
+	record.NoteSent(job, dirrecord.Follows{Retries: plan.Job, After: plan.Spec.After}, inputs)
 }
 
 // CheckCommands fails with the hint unless a job's tasks are shell commands.

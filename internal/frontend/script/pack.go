@@ -12,6 +12,7 @@ import (
 	"github.com/meshnode/meshnode/internal/base/shellword"
 	"github.com/meshnode/meshnode/internal/data/bundlefile"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
+	"github.com/meshnode/meshnode/internal/frontend/dirrecord"
 	"github.com/meshnode/meshnode/internal/frontend/parallel/bundle"
 	"github.com/meshnode/meshnode/internal/frontend/shelltext"
 	"github.com/meshnode/meshnode/protocol"
@@ -28,6 +29,10 @@ type Job struct {
 	Unsent  []Unsent         // the paths that the script names in vain
 	Flags   []string         // those of submit that provide Unsent and what the warnings name, each with its value
 	LeftOut protocol.LeftOut // see bundle.Bundle.LeftOut
+
+	// Record is that of the caller's directory, and Inputs has the local files that are sent.
+	Record dirrecord.Dir
+	Inputs dirrecord.Inputs
 
 	options   Options
 	bundle    *bundle.Bundle
@@ -111,6 +116,9 @@ func (p *Plan) Pack(to Destination, warn func(string)) (*Job, error) {
 	job.options = o
 	job.Unsent = job.remedies((&finder{Job: job}).findNeeds(p.mentions))
 	job.Flags = job.flagsFor(unsentDirs)
+	if err := job.consultRecord(warn); err != nil {
+		return nil, err
+	}
 	job.Spec.FileSet = b.FileSet
 	job.Spec.Policy.TimeLimit = e.TimeLimit(o.Spec.Policy.Tries, MaxRunTime)
 

@@ -118,12 +118,11 @@ func (x *Index) Save() {
 		return
 	}
 	x.dirty = false
-	trim(dir, maxIndexes, maxIndexBytes)
+	TrimDir(dir, maxIndexes, maxIndexBytes) // an index that is in use is written at least once a day
 }
 
-// trim removes the oldest files of a directory until it is within the limits. An index that is in use is
-// written at least once a day.
-func trim(dir string, files int, size int64) {
+// TrimDir removes the oldest files of a directory until it is within the limits.
+func TrimDir(dir string, files int, size int64) {
 	entries, _ := os.ReadDir(dir) // the next command tries again
 	var infos []fs.FileInfo
 	for _, e := range entries {

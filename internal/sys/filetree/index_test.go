@@ -138,7 +138,7 @@ func TestIndexesAreBounded(t *testing.T) {
 		size   int64
 		oldest string
 	}{{100, "1"}, {5, "3"}} {
-		trim(dir, 4, c.size)
+		TrimDir(dir, 4, c.size)
 		if left, _ := os.ReadDir(dir); left[0].Name() != c.oldest {
 			t.Errorf("%d bytes leave %v", c.size, left)
 		}

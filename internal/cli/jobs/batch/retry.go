@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/base/quantity"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/jobs/submit"
 	"github.com/meshnode/meshnode/internal/cli/ui/advice"
@@ -17,6 +18,9 @@ import (
 	"github.com/meshnode/meshnode/internal/server/localapi"
 	"github.com/meshnode/meshnode/protocol"
 )
+
+// maxShadowed bounds the files that a warning names.
+const maxShadowed = 8
 
 // Retry reruns the failed commands of a job as a new job, and prints that job's ID.
 func Retry(ctx context.Context, c *localapi.Client, steps *pipeline.Steps, job protocol.CID, o pipeline.RetryOptions, out Output) error {
@@ -60,6 +64,10 @@ func describeRetry(plan pipeline.RetryPlan, retried api.Retried, stderr io.Write
 	} else if plan.IsScript && plan.Spec.Resume == nil {
 		fmt.Fprintln(stderr, "meshnode: starting over, because there is no checkpoint; "+
 			"a program that keeps its own in a directory resumes if you submit it with --checkpoint DIR")
+	}
+	if len(retried.Shadowed) > 0 {
+		fmt.Fprintf(stderr, "meshnode: warning: the retry gets the checkpoint's version of %s; to replace a file there too, "+
+			"cancel the new job, and give --file that file instead of its directory\n", render.Printable(quantity.JoinUpTo(retried.Shadowed, ", ", maxShadowed)))
 	}
 	for _, gone := range retried.Without {
 		fmt.Fprintf(stderr, "meshnode: warning: job %s was removed or has expired, so the retry lacks any files that it returned\n", gone)

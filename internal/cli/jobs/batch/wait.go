@@ -32,6 +32,7 @@ import (
 // waiter follows a job of scripts.
 type waiter struct {
 	client  *localapi.Client
+	id      protocol.CID
 	job     *script.Job
 	indexes []int // of an array
 	names   render.Names
@@ -62,12 +63,13 @@ func wait(ctx context.Context, c *localapi.Client, s submitted, stdout, stderr i
 		scripts = &hintFilter{to: stderr, seen: map[string]bool{}}
 	}
 	w := &waiter{
-		client: c, job: job, indexes: s.indexes(), names: render.FetchNames(ctx, c), hasEnv: s.hasEnv,
+		client: c, id: id, job: job, indexes: s.indexes(), names: render.FetchNames(ctx, c), hasEnv: s.hasEnv,
 		stdout: stdout, stderr: &importWatcher{Writer: scripts}, live: map[int]*console{}, finished: map[int]bool{},
 		returned: map[string]bool{},
 	}
 	w.files.Own = true
 	w.files.Project = s.description.Job.Project
+	w.files.Memory = receive.AfterSending(job.Record, job.Inputs, id)
 	w.inputs = result.Inputs(c, id)
 	w.preparations = progress.Preparations{Names: w.names, Stderr: stderr}
 	stop := lifetime.Start(ctx,
@@ -84,6 +86,7 @@ func wait(ctx context.Context, c *localapi.Client, s submitted, stdout, stderr i
 	if err == nil && len(w.finished) < len(job.Returns) {
 		err = w.finishStopped(ctx, id)
 	}
+	w.files.Finish()
 	w.files.Report(stderr)
 	files := ""
 	if len(job.Returns[0]) > 0 {
@@ -228,7 +231,7 @@ func (w *waiter) receiver(ctx context.Context, task int) shellcmd.CreateFunc {
 			local := w.job.Local(f.Name)
 			w.returned[local] = true
 			f.Attrs = w.job.TrueAttrs(f)
-			known := receive.Sent{Inputs: inputs, Saw: w.job.Saw(f.Name), Elsewhere: !w.job.WasSent(f.Name)}
+			known := receive.Sent{Job: w.id, Task: task, Inputs: inputs, Saw: w.job.Saw(f.Name), Elsewhere: !w.job.WasSent(f.Name)}
 			known.WasHere = w.job.WasHere(f.Name)
 			return w.files.Merge(f, filepath.FromSlash(local), known)
 		}

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"math"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/meshnode/meshnode/api"
@@ -15,6 +16,7 @@ import (
 	"github.com/meshnode/meshnode/internal/cli/ui/advice"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/internal/data/bundlefile"
+	"github.com/meshnode/meshnode/internal/frontend/dirrecord"
 	"github.com/meshnode/meshnode/internal/frontend/parallel/plan"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -64,7 +66,19 @@ func (r *runner) submit(ctx context.Context, jobs []*plan.Job) (protocol.CID, er
 	if err != nil {
 		return "", advice.Submit(ctx, r.names.ReplaceInError(err))
 	}
+	if jobs[0].Packed.ReturnsFiles() {
+		r.noteSent(job)
+	}
 	return job, nil
+}
+
+// noteFirstJob returns a function that records the first job that it is given. A run may have many more, for the
+// retries of single commands, and each record would list all inputs again.
+func noteFirstJob(record dirrecord.Dir, inputs dirrecord.Inputs) func(protocol.CID) {
+	var once sync.Once
+	return func(job protocol.CID) {
+		once.Do(func() { record.NoteSent(job, dirrecord.Follows{}, inputs) })
+	}
 }
 
 // spec describes the job of some commands.

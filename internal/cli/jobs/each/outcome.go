@@ -38,6 +38,7 @@ type outcome struct {
 	done   api.TaskDone
 	end    *shellcmd.Outcome
 	inputs receive.Inputs
+	ranIn  protocol.CID // its job in the mesh, if it had one
 
 	stderr string // the end of a failed command's standard error
 }
@@ -114,7 +115,7 @@ func (r *runner) finishHeld(ctx context.Context) error {
 
 // ended handles the result of a command, which got the given inputs.
 func (r *runner) ended(ctx context.Context, job protocol.CID, j *plan.Job, d api.TaskDone, inputs receive.Inputs) error {
-	x := &outcome{job: j, done: d, inputs: inputs}
+	x := &outcome{job: j, done: d, inputs: inputs, ranIn: job}
 	var complaint tail
 	var err error
 	if x.unknown() {
@@ -199,7 +200,7 @@ func (r *runner) finish(ctx context.Context, x *outcome) error {
 	stdout, stderr, closeFiles := r.outputs(x)
 	failures := r.files.Failures()
 	to := shellcmd.Sink{Stdout: stdout, Stderr: stderr, File: func(f shellcmd.File) (io.WriteCloser, error) {
-		known := receive.Sent{Inputs: x.inputs, Reported: f.Name}
+		known := receive.Sent{Job: x.ranIn, Task: x.done.Index, Inputs: x.inputs, Reported: f.Name}
 		f = x.job.Packed.InTask(f)
 		local, err := x.job.Packed.Destination(f)
 		if err == nil {

@@ -17,6 +17,7 @@ import (
 	"github.com/meshnode/meshnode/internal/base/quantity"
 	"github.com/meshnode/meshnode/internal/cli/args/input"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
+	"github.com/meshnode/meshnode/internal/cli/jobs/receive"
 	"github.com/meshnode/meshnode/internal/cli/node/config"
 	"github.com/meshnode/meshnode/internal/cli/ui/advice"
 	"github.com/meshnode/meshnode/internal/cli/ui/progress"
@@ -101,7 +102,11 @@ func Run(ctx context.Context, home config.Home, p *plan.Plan, stdout, stderr io.
 	defer r.close()
 	r.files.Own = true
 	r.files.Project = o.Project
+	record, inputs := r.bundle.Inputs()
+	r.files.Memory = receive.AfterSending(record, inputs, "")
+	r.noteSent = noteFirstJob(record, inputs)
 	defer r.files.Report(r.errout)
+	defer r.files.Finish()
 	r.todo = p.Pending(ready.Jobs, r.log)
 	r.tally.Total = len(r.todo)
 	sent := r.todo

@@ -62,10 +62,12 @@ type runner struct {
 	failed *failedCommand // the failed command with the lowest number
 	unsent string         // a warning about an argument that a successful command did not find
 	files  receive.Receiver
-	lost   effects.Lost
-	safety submit.Safety
-	halted bool
-	atHalt parallel.Tally // the tally when the --halt condition was met
+	// noteSent adds a job that returns files to the record of the working directory.
+	noteSent func(protocol.CID)
+	lost     effects.Lost
+	safety   submit.Safety
+	halted   bool
+	atHalt   parallel.Tally // the tally when the --halt condition was met
 
 	resultNames filetree.Names // the files of --results
 }

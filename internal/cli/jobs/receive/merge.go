@@ -1,5 +1,7 @@
 package receive
 
+import "github.com/meshnode/meshnode/internal/base/merge"
+
 // localState says how the file that is here relates to a task which returns its own version.
 type localState int
 
@@ -11,6 +13,11 @@ const (
 	localSent                       // it is the very version that was sent
 	localOwn                        // the task wrote it
 )
+
+// isChange reports whether the file differs from the base of the merge.
+func (s localState) isChange() bool {
+	return s == localUnsent || s == localEdited || s == localReturned
+}
 
 // versions describes a path for which a local and a returned version exist.
 type versions struct {
@@ -37,36 +44,39 @@ const (
 	refuse                     // the returned one is not written, which is an error
 )
 
-// decide is the three-way merge of what was sent, the task's version and the local one. It never drops a local
+// decide merges the local version, which is ours, with the task's. A conflict goes to the user. It never drops a local
 // edit or another task's change, nor anything that a project's job replaces.
 func decide(v versions) verdict {
-	if v.same || v.local == localOwn {
-		return overwrite
-	}
-
 	forced := v.existing == Replace
-	switch v.local {
-	case localReturned:
-		if v.unchanged {
-			return keepLocal
-		}
-		return backUpFirst
-	case localEdited:
-		wantsCopy := forced && !v.inPlace
-		if v.unchanged && !wantsCopy {
-			return keepLocal
-		}
-		if forced {
-			return backUpFirst
-		}
-		return setAside
-	case localUnsent:
-		if v.existing == Refuse {
-			return refuse
-		}
+	wantsCopy := v.local == localEdited && forced && !v.inPlace
+	outcome := merge.Path{OursChanged: v.local.isChange(), TheirsChanged: !v.unchanged || wantsCopy, Equal: v.same}.Outcome()
+	switch {
+	case outcome == merge.Same, v.local == localOwn:
+		return overwrite
+	case outcome == merge.Ours:
+		return keepLocal
+	case outcome == merge.Conflict:
+		return resolve(v)
 	}
+	return replace(v)
+}
 
-	isMeant := v.local == localSent || forced
+// resolve returns the verdict for a conflict.
+func resolve(v versions) verdict {
+	switch {
+	case v.local == localUnsent && v.existing == Refuse:
+		return refuse
+	case v.local == localUnsent:
+		return replace(v)
+	case v.local == localEdited && v.existing != Replace:
+		return setAside
+	}
+	return backUpFirst
+}
+
+// replace returns the verdict for a local version that gives way.
+func replace(v versions) verdict {
+	isMeant := v.local == localSent || v.existing == Replace
 	if isMeant && !v.inDoubt && !v.project {
 		return overwrite
 	}

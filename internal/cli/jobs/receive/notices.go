@@ -36,6 +36,7 @@ type notices struct {
 	spared  tally // removals in a protected entry
 	absent  tally // removals of a file that is not here
 	mixed   tally // files in a checkpoint directory that the retry did not have
+	stale   tally // files of an earlier attempt that a retry cannot undo
 	refused tally // see Refuse
 	failed  tally
 
@@ -97,6 +98,7 @@ func (n *notices) lines(noun string, onlyFirst bool) (lines []string) {
 	add(&n.linked, "warning: a %s removed or moved %s, but what is here stays, because a symbolic link leads to it", noun, n.linked.names())
 	add(&n.spared, "warning: a %s removed or moved %s, but what is here stays, because %s", noun, n.spared.names(), protectionRule)
 	add(&n.mixed, "warning: kept %s, which the job's checkpoint does not have; check that before you resume from here", n.mixed.names())
+	add(&n.stale, "warning: kept %s as an earlier attempt left it, although the retry did not have that version", n.stale.names())
 	add(&n.older, "warning: %s is newer than the version that a %s wrote, which is now %s", n.older.name, noun, n.older.where())
 	add(&n.repeated, "warning: several %ss returned %s; it now has the last one's version, and an earlier one is %s",
 		noun, n.repeated.name, n.repeated.where())

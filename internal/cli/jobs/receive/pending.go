@@ -1,6 +1,7 @@
 package receive
 
 import (
+	"hash"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -8,6 +9,7 @@ import (
 	"time"
 
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
+	"github.com/meshnode/meshnode/internal/frontend/dirrecord"
 	"github.com/meshnode/meshnode/internal/sys/disk"
 	"github.com/meshnode/meshnode/internal/sys/filetree"
 )
@@ -15,7 +17,8 @@ import (
 // pendingFile is a temporary file that Close renames into place.
 type pendingFile struct {
 	r        *Receiver
-	file     *os.File // nil for a link
+	file     *os.File    // nil for a link
+	sum      hash.Hash32 // of its content
 	returned shellcmd.File
 	temp, to string
 	modified time.Time // zero leaves the time of the last write
@@ -28,7 +31,10 @@ type pendingFile struct {
 	redirect func() (string, error)
 }
 
-func (p *pendingFile) Write(b []byte) (int, error) { return p.file.Write(b) }
+func (p *pendingFile) Write(b []byte) (int, error) {
+	p.sum.Write(b)
+	return p.file.Write(b)
+}
 
 // Abort removes the incomplete file.
 func (p *pendingFile) Abort() {
@@ -79,6 +85,7 @@ func (p *pendingFile) commit() error {
 		info = renamed
 	}
 	p.r.record(p.to, info)
+	p.r.noteArrival(p.to, p.task, dirrecord.Version{Link: p.returned.Link, Stamp: filetree.StampOf(info), Sum: p.sum.Sum32()})
 	return nil
 }
 
@@ -183,15 +190,17 @@ func (p *pendingFile) backUp(v versions) error {
 }
 
 // isRoutine reports whether every run of a project would make such a backup, which is therefore pruned in time.
-// A version that was neither sent nor returned has no other copy, so it never is.
+// A version that was neither sent nor returned has no other copy, so it never is. Neither is one that was sent in vain.
 func (p *pendingFile) isRoutine(v versions) bool {
+	command, isCommand := p.task.(*byContent)
 	switch {
 	case !v.project, v.inDoubt, v.local == localEdited, v.local == localUnsent:
 		return false
+	case v.local == localEqual && isCommand:
+		return !command.wasSentInVain()
 	case v.local == localSent, v.local == localEqual:
 		return true
 	}
-	command, isCommand := p.task.(*byContent)
 	return isCommand && p.r.isOfProject(p.returned, command.Inputs)
 }
 

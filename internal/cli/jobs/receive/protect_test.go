@@ -258,7 +258,7 @@ func (c protectionCase) merge(t *testing.T, r *Receiver) (report string) {
 			t.Fatalf("%s: %v", f.Name, err)
 		}
 	}
-	if err := r.FinishRetry(c.job); err != nil {
+	if err := r.FinishRetry(Sent{Inputs: c.job}, true); err != nil {
 		t.Fatal(err)
 	}
 	var b strings.Builder

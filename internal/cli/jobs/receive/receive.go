@@ -1,10 +1,12 @@
 // Package receive applies the changes that tasks have made to their copies of files. It serves every front
 // end: submit, each and job result call a [Receiver], and Python programs reach one through [Serve].
 //
-// It has one policy, the function decide: a three-way merge of what was sent, the task's version and the local
-// one. No version of a file is dropped unless the task that replaces it has seen it, or the user has asked for
-// that. Any other stays or is moved to a backup directory, and is reported. A removal is applied only to the
-// version that the task has seen, with a backup unless the task wrote it, and is otherwise reported.
+// It has one policy, the function decide, which applies the rule of package merge to the local version and the
+// task's. Their base is what was sent, or what the directory has fetched before; see [Memory].
+//
+// No version of a file is dropped unless the task that replaces it has seen it, or the user has asked for that. Any
+// other stays or is moved to a backup directory, and is reported. A removal is applied only to the version that the
+// task has seen, with a backup unless the task wrote it, and is otherwise reported.
 //
 // Before that, a guard keeps every change out of the user's repositories, .env files and environments.
 //
@@ -23,6 +25,7 @@ import (
 
 	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
+	"github.com/meshnode/meshnode/internal/frontend/dirrecord"
 	"github.com/meshnode/meshnode/internal/sys/filetree"
 )
 
@@ -43,7 +46,8 @@ type Receiver struct {
 	// Project means that the tasks ran in a project. Workers say so too, unless they run an earlier release.
 	Project bool
 	// Own means that the user has chosen the job's inputs and what it returns, so those may lift a protection.
-	Own bool
+	Own    bool
+	Memory Memory
 
 	written map[string]fs.FileInfo // the latest version that it has written of each path; nil for a removal
 	links   map[string]bool        // those of written that are links
@@ -66,7 +70,7 @@ type knowledge int
 
 const (
 	unknown knowledge = iota
-	similar           // it got an equal input, or returned this in a job that it retries
+	similar           // it got an equal input, or this came from its job or one before that
 	input             // it got this very version
 	own               // it wrote this version
 )
@@ -80,10 +84,10 @@ func (r *Receiver) Merge(f shellcmd.File, to string, sent Sent) (io.WriteCloser,
 
 	var p *pendingFile
 	var err error
-	task := &byContent{Sent: sent, file: f, to: to}
+	task := r.compare(f, to, sent)
 	if entry := r.protectedPart(task); entry.kind != unprotected {
 		p, err = r.createProtected(f, to, "", entry)
-	} else if sent.WasHere && r.isDeleted(f, to) {
+	} else if r.isDeletedInput(task) {
 		p, err = r.createDeleted(f, to)
 	} else {
 		p, err = r.create(f, to, task)
@@ -92,6 +96,20 @@ func (r *Receiver) Merge(f shellcmd.File, to string, sent Sent) (io.WriteCloser,
 		return nil, r.postpone(to, err)
 	}
 	return p, nil
+}
+
+// isDeletedInput reports whether the user has deleted the file that was sent in place of a returned one. An output that
+// is fetched a second time does not count, and neither does a removal that came from an earlier job.
+func (r *Receiver) isDeletedInput(task *byContent) bool {
+	key := r.key(task.to)
+	mayBeInput := task.WasHere || r.Memory.wasSent(key) && !task.Elsewhere
+	if !mayBeInput || r.Existing == Replace || !r.isDeleted(task.file, task.to) {
+		return false
+	}
+	if r.Memory.wasOutput(key) || r.Memory.isFetched(key) {
+		return false
+	}
+	return task.WasHere || task.find() != nil
 }
 
 // isDeleted reports whether a returned file or link is missing here, although no task has removed it or a parent.
@@ -165,7 +183,7 @@ func (r *Receiver) open(f shellcmd.File, to string, task comparison) (*pendingFi
 // begin creates the temporary file for a regular file or a link. Concurrent transfers to one path need
 // different tags.
 func (r *Receiver) begin(f shellcmd.File, to, tag string, task comparison) (*pendingFile, error) {
-	p := &pendingFile{r: r, to: to, task: task, returned: f}
+	p := &pendingFile{r: r, to: to, task: task, returned: f, sum: dirrecord.NewSum()}
 	switch info, err := os.Lstat(to); {
 	case err != nil:
 	case info.IsDir() && task.knows(info) == unknown && r.Existing != Replace:
@@ -223,6 +241,7 @@ func (r *Receiver) remove(name string, task comparison) error {
 		if _, handled := r.written[filepath.Clean(name)]; !handled {
 			r.absent.add(name, "")
 			r.record(name, nil)
+			r.noteArrival(name, task, dirrecord.Version{Removed: true})
 		}
 		return nil
 	} else if err != nil {
@@ -250,6 +269,7 @@ func (r *Receiver) remove(name string, task comparison) error {
 		return err
 	}
 	r.record(name, nil)
+	r.noteArrival(name, task, dirrecord.Version{Removed: true})
 	return nil
 }
 

@@ -5,8 +5,10 @@ import (
 	"io/fs"
 	"iter"
 	"os"
+	"reflect"
 
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
+	"github.com/meshnode/meshnode/protocol"
 )
 
 // Inputs looks up what was sent to one task. Package sent implements it.
@@ -31,6 +33,8 @@ type Original struct {
 	Version *shellcmd.Version
 	// Equals reports whether a local regular file has its content. It is nil for a directory or a link.
 	Equals func(local string) bool
+	// Extract passes an input to create, under the given name. It is nil for any other entry.
+	Extract func(name string, create shellcmd.CreateFunc) error
 }
 
 // matches reports whether a local entry equals o. A link may have been sent as the file that it leads to.
@@ -44,6 +48,9 @@ func (o *Original) matches(name string, info fs.FileInfo) bool {
 
 // Sent is what the caller knows about the input behind a returned file. The zero value knows nothing.
 type Sent struct {
+	// Job and Task say whose result the file is. Task is the index of a command, or dirrecord.NoTask.
+	Job  protocol.CID
+	Task int
 	// Inputs is asked only about paths that exist here. If it is nil or fails, the size and the modification
 	// time in the worker's report stand for the content.
 	Inputs Inputs
@@ -78,6 +85,7 @@ func (knowsFunc) isUnchanged(string) bool            { return false }
 // byContent is the comparison for a file in a command's report. It remembers what it has read.
 type byContent struct {
 	Sent
+	r    *Receiver
 	file shellcmd.File
 	to   string
 
@@ -90,6 +98,11 @@ type byContent struct {
 
 	traced      fs.FileInfo // the local version that isFromEarlierJob last examined
 	fromEarlier bool        // its answer
+}
+
+// compare returns the comparison for a reported file that belongs at a local path.
+func (r *Receiver) compare(f shellcmd.File, to string, sent Sent) *byContent {
+	return &byContent{Sent: sent, r: r, file: f, to: to}
 }
 
 func (c *byContent) reportedName() string { return cmp.Or(c.Reported, c.file.Name) }
@@ -138,10 +151,20 @@ func (c *byContent) equalsOriginal(info fs.FileInfo) bool {
 
 func (c *byContent) knows(info fs.FileInfo) knowledge {
 	known := c.knowsAsInput(info)
-	if known == unknown && !info.IsDir() && c.isFromEarlierJob(info) {
+	if known == unknown && !info.IsDir() && c.isFetched(info) {
 		return similar
 	}
 	return known
+}
+
+// isFetched reports whether the version that is here has come from the task's job, or from one before it.
+func (c *byContent) isFetched(info fs.FileInfo) bool {
+	return c.r.Memory.isFetched(c.r.key(c.to)) || c.isFromEarlierJob(info)
+}
+
+// wasSentInVain reports whether the local file was sent, but the task has started from another version.
+func (c *byContent) wasSentInVain() bool {
+	return c.equal && c.had() != nil && !reflect.DeepEqual(c.had(), c.original.Version)
 }
 
 func (c *byContent) knowsAsInput(info fs.FileInfo) knowledge {

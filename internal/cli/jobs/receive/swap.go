@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
+	"github.com/meshnode/meshnode/internal/frontend/dirrecord"
 )
 
 // A task may replace a directory with a file or a link, and the other way around. What is here then goes to the
@@ -97,7 +98,7 @@ func (r *Receiver) holdsEdit(dir *byContent) bool {
 		if e.info.IsDir() || r.Applied(e.to) {
 			return false
 		}
-		return !e.isAsSent() && !e.isFromEarlierJob(e.info)
+		return !e.isAsSent() && !e.isFetched(e.info)
 	})
 }
 
@@ -153,7 +154,11 @@ func (r *Receiver) clearDirs(f shellcmd.File, to string, task comparison) (isFre
 			r.refused.add(to, "")
 			return false, nil
 		}
-		return true, r.displace(dirs[up])
+		if err := r.displace(dirs[up]); err != nil {
+			return false, err
+		}
+		r.noteArrival(dirs[up], task, dirrecord.Version{Removed: true})
+		return true, nil
 	}
 	return true, nil
 }

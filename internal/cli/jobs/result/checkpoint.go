@@ -31,7 +31,7 @@ func (o Output) fetchCheckpoint(ctx context.Context, c *localapi.Client, st api.
 	return o.withReceiver(ctx, c, st, stderr, func(files *receive.Receiver) error {
 		report, stop := Pipe(func(w io.Writer) error { return route.Checkpoint.Call(ctx, c, task, w) })
 		defer stop()
-		create := func(f shellcmd.File) (io.WriteCloser, error) { return createIn(files, f, nil) }
+		create := func(f shellcmd.File) (io.WriteCloser, error) { return createIn(files, f, receive.Sent{}) }
 		_, err := shellcmd.ReadReport(report, shellcmd.Sink{File: create})
 		return err
 	})

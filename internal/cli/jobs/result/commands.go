@@ -23,10 +23,10 @@ import (
 type reportReader struct {
 	open  openFunc
 	files *receive.Receiver // nil discards the returned files
-	// inputsOf returns what was sent to the command at an index, and inputs is that of the current report.
-	inputsOf func(index int) receive.Inputs
-	inputs   receive.Inputs
-	isRetry  bool
+	// sentTo returns what is known of the command at an index, and sent is that of the current report.
+	sentTo  func(index int) receive.Sent
+	sent    receive.Sent
+	isRetry bool
 
 	lost                     effects.Lost
 	outside                  outsideFiles
@@ -41,7 +41,9 @@ type reportReader struct {
 func (o Output) collectCommands(ctx context.Context, c *localapi.Client, st api.JobStatus, stdout, stderr io.Writer) error {
 	r := &reportReader{commands: st.Parts, isRetry: st.RetryOf.Defined()}
 	job := Inputs(c, st.Job)
-	r.inputsOf = func(index int) receive.Inputs { return job.Command(ctx, index) }
+	r.sentTo = func(index int) receive.Sent {
+		return receive.Sent{Job: st.Job, Task: index, Inputs: job.Command(ctx, index)}
+	}
 	err := o.withReceiver(ctx, c, st, stderr, func(files *receive.Receiver) error {
 		return o.writePieces(ctx, stdout, func(open openFunc) error {
 			r.open, r.files = open, files
@@ -102,7 +104,7 @@ func (r *reportReader) readStopped(ctx context.Context, c *localapi.Client, job 
 	}
 	for _, command := range stopped {
 		report, stop := Pipe(func(w io.Writer) error { return c.Cat(ctx, command.Stopped, w) })
-		r.inputs = r.inputsOf(command.Index)
+		r.sent = r.sentTo(command.Index)
 		end, err := r.read(report, nil)
 		_ = stop() // always returns nil
 		if err != nil {
@@ -170,7 +172,7 @@ func (r *reportReader) stream(write func(io.Writer) error, index int) error {
 			return err
 		}
 		if r.files != nil {
-			r.inputs = r.inputsOf(index)
+			r.sent = r.sentTo(index)
 		}
 		end, err := r.read(reports, to)
 		if err != nil {
@@ -193,14 +195,14 @@ func (r *reportReader) read(report *bufio.Reader, stdout io.Writer) (*shellcmd.O
 	if err != nil || r.files == nil || !r.isRetry {
 		return end, err
 	}
-	return end, r.files.FinishRetry(r.inputs)
+	return end, r.files.FinishRetry(r.sent, !end.Failed())
 }
 
 // receive opens the destination of a returned file.
 func (r *reportReader) receive(f shellcmd.File) (io.WriteCloser, error) {
 	if r.files != nil {
 		r.outside.add(f)
-		return createIn(r.files, f, r.inputs)
+		return createIn(r.files, f, r.sent)
 	}
 	if f.Removed {
 		r.removals++

@@ -38,7 +38,8 @@ func (o Output) withReceiver(
 	if err != nil {
 		return err
 	}
-	files := &receive.Receiver{Dir: o.Files, Existing: receive.Refuse, Own: sent.IsOwn(ctx, c, st, self.ID)}
+	attempts, own := sent.Attempts(ctx, c, st, self.ID)
+	files := &receive.Receiver{Dir: o.Files, Existing: receive.Refuse, Own: own}
 	if o.Force {
 		files.Existing = receive.Replace
 	}
@@ -46,7 +47,9 @@ func (o Output) withReceiver(
 		if err := os.MkdirAll(o.Files, 0o777); err != nil {
 			return err
 		}
+		files.Memory = receive.Recall(o.Files, attempts)
 		defer files.Report(stderr)
+		defer files.Finish()
 		if err := fetch(files); err != nil {
 			return err
 		}
@@ -85,8 +88,8 @@ func (o Output) putFiles(ctx context.Context, c *localapi.Client, local string) 
 	return pathcheck.Simplify(err)
 }
 
-func createIn(files *receive.Receiver, f shellcmd.File, inputs receive.Inputs) (io.WriteCloser, error) {
-	return files.Merge(f, filepath.Join(files.Dir, filepath.FromSlash(f.Name)), receive.Sent{Inputs: inputs})
+func createIn(files *receive.Receiver, f shellcmd.File, known receive.Sent) (io.WriteCloser, error) {
+	return files.Merge(f, filepath.Join(files.Dir, filepath.FromSlash(f.Name)), known)
 }
 
 // fetchLeftovers writes the files that a job's scripts did not return.
@@ -98,7 +101,7 @@ func fetchLeftovers(ctx context.Context, c *localapi.Client, job protocol.CID, f
 	for {
 		end, err := shellcmd.ReadReport(reports, shellcmd.Sink{File: func(f shellcmd.File) (io.WriteCloser, error) {
 			count++
-			return createIn(files, f, nil)
+			return createIn(files, f, receive.Sent{})
 		}})
 		switch {
 		case err == nil:

@@ -13,6 +13,7 @@ import (
 	"github.com/meshnode/meshnode/internal/cli/jobs/receive"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
+	"github.com/meshnode/meshnode/internal/frontend/dirrecord"
 	"github.com/meshnode/meshnode/internal/server/localapi"
 	"github.com/meshnode/meshnode/internal/server/localapi/route"
 	"github.com/meshnode/meshnode/protocol"
@@ -105,7 +106,9 @@ func (o Output) collectReport(
 	ctx context.Context, c *localapi.Client, st api.JobStatus, task string, report protocol.CID, stdout, stderr io.Writer,
 ) (failure *shellcmd.Outcome, err error) {
 	r := &reportReader{commands: 1, isRetry: st.RetryOf.Defined()}
-	r.inputsOf = func(int) receive.Inputs { return Inputs(c, st.Job).Task(ctx, task) }
+	r.sentTo = func(int) receive.Sent {
+		return receive.Sent{Job: st.Job, Task: dirrecord.NoTask, Inputs: Inputs(c, st.Job).Task(ctx, task)}
+	}
 	err = o.withReceiver(ctx, c, st, stderr, func(files *receive.Receiver) error {
 		return o.writePieces(ctx, stdout, func(open openFunc) error {
 			r.open, r.files = open, files

@@ -2,7 +2,7 @@
 // the returned and the local ones.
 //
 // It reads only what every job stores: its commands and its file set. So it works on any node, and with workers
-// of any release. It asks the node nothing until a file is looked up, and fetches no content of a file set.
+// of any release. It asks the node nothing until a file is looked up, and fetches content only to restore it.
 // For a retry, it also finds what the earlier jobs returned (earlier.go).
 //
 // The types of this package are not safe for concurrent use.
@@ -15,6 +15,8 @@ import (
 	"slices"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/data/fileset"
+	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 	"github.com/meshnode/meshnode/internal/ipld/dag"
 	"github.com/meshnode/meshnode/internal/ipld/unixfs"
 	"github.com/meshnode/meshnode/protocol"
@@ -37,6 +39,7 @@ type Job struct {
 	id   protocol.CID
 
 	opened   bool
+	blocks   dag.Getter          // of the file set
 	set      *unixfs.Finder      // nil without a file set
 	earlier  *Job                // the job that this one retries, or nil
 	commands []api.CommandStatus // only of a retry, or of a job that was retried
@@ -94,7 +97,8 @@ func (j *Job) load(ctx context.Context) error {
 	}
 	j.isScript = first.Script
 	if root := first.FileSet; root.Defined() {
-		j.set = unixfs.NewFinder(j.node.Blocks(ctx, root), root)
+		j.blocks = j.node.Blocks(ctx, root)
+		j.set = unixfs.NewFinder(j.blocks, root)
 	}
 
 	st, err := j.node.JobStatus(ctx, j.id)
@@ -112,6 +116,7 @@ func (j *Job) sourceOf(ctx context.Context, task string, index int) source {
 		isScript: j.isScript,
 		input:    func(w io.Writer) error { return j.node.TaskInput(ctx, j.id, task, w) },
 		failed:   func(err error) { j.err = err },
+		extract:  func(e fileset.Entry, create shellcmd.CreateFunc) error { return e.Extract(ctx, j.blocks, create) },
 		shared: func(name string) (*unixfs.Entry, error) {
 			if j.set == nil {
 				return nil, nil

@@ -2,6 +2,7 @@ package sent
 
 import (
 	"context"
+	"slices"
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
@@ -9,30 +10,33 @@ import (
 	"github.com/meshnode/meshnode/protocol"
 )
 
-// maxOwnAttempts bounds the jobs that IsOwn examines, because a forged status could make retries form a loop.
-const maxOwnAttempts = 1000
+// maxAttempts bounds the jobs that Attempts examines, because a forged status could make retries form a loop.
+const maxAttempts = 1000
 
 // statusSource describes jobs.
 type statusSource interface {
 	JobStatus(ctx context.Context, job protocol.CID) (api.JobStatus, error)
 }
 
-// IsOwn returns receive.Receiver.Own for a job whose files the member self fetches. A retry keeps the inputs and
-// the --return of the jobs that it retries, so self must be known to have submitted all of them.
-func IsOwn(ctx context.Context, node statusSource, job api.JobStatus, self peer.ID) bool {
-	for range maxOwnAttempts {
-		if job.Submitter != self {
-			return false
+// Attempts returns a job and those that it is known to retry, newest first.
+//
+// Own is receive.Receiver.Own if the member self fetches the job's files. A retry keeps the inputs and the --return
+// of the jobs that it retries, so self must be known to have submitted all of them.
+func Attempts(ctx context.Context, node statusSource, job api.JobStatus, self peer.ID) (all []protocol.CID, own bool) {
+	all, own = []protocol.CID{job.Job}, job.Submitter == self
+	for job.RetryOf.Defined() {
+		if len(all) == maxAttempts || slices.Contains(all, job.RetryOf) {
+			return all, false
 		}
-		if !job.RetryOf.Defined() {
-			return true
-		}
+		all = append(all, job.RetryOf)
 
-		earlier, err := node.JobStatus(ctx, job.RetryOf)
-		if err != nil {
-			return false
+		var err error
+		if job, err = node.JobStatus(ctx, job.RetryOf); err != nil {
+			return all, false
 		}
-		job = earlier
+		if job.Submitter != self {
+			own = false
+		}
 	}
-	return false
+	return all, own
 }

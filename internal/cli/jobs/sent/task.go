@@ -21,6 +21,8 @@ type source struct {
 	input  func(io.Writer) error                    // writes its command, followed by the files that this lists
 	shared func(name string) (*unixfs.Entry, error) // looks in the file set
 	failed func(error)                              // is told that one of those has failed
+	// extract passes an entry of the file set to create.
+	extract func(e fileset.Entry, create shellcmd.CreateFunc) error
 
 	before   *attempt // nil unless the task is a retry
 	isScript bool
@@ -98,7 +100,7 @@ func (t *Task) Find(reported string) (*receive.Original, error) {
 				return nil, err
 			}
 		}
-		return original(fileset.Entry{File: t.command.Files[at], Content: t.contents[at]}), nil
+		return original(fileset.Entry{File: t.command.Files[at], Content: t.contents[at]}, from.extractOwn(at)), nil
 	}
 
 	name, inSet := t.command.NameInSet(name)
@@ -112,7 +114,7 @@ func (t *Task) Find(reported string) (*receive.Original, error) {
 	if entry == nil {
 		return nil, err
 	}
-	return original(fileset.Describe(*entry)), nil
+	return original(fileset.Describe(*entry), from.extract), nil
 }
 
 // open reads the command, unless it has done so before.
@@ -172,8 +174,27 @@ func identify(f shellcmd.File, content io.Reader) (protocol.CID, error) {
 	return set.Add(context.Background(), f, content)
 }
 
-func original(e fileset.Entry) *receive.Original {
+// extractOwn returns the equivalent of s.extract for the file at an index of the command's own.
+func (s source) extractOwn(index int) func(fileset.Entry, shellcmd.CreateFunc) error {
+	return func(entry fileset.Entry, create shellcmd.CreateFunc) error {
+		return s.read(func(e *shellcmd.Command, files io.Reader) error {
+			for _, skipped := range e.Files[:index] {
+				if _, err := io.CopyN(io.Discard, files, skipped.Size); err != nil {
+					return err
+				}
+			}
+			return create.Copy(entry.File, files)
+		})
+	}
+}
+
+func original(e fileset.Entry, extract func(fileset.Entry, shellcmd.CreateFunc) error) *receive.Original {
 	o := &receive.Original{Version: e.Version()}
+	o.Extract = func(name string, create shellcmd.CreateFunc) error {
+		renamed := e
+		renamed.Name = name
+		return extract(renamed, create)
+	}
 	if e.IsRegular() {
 		o.Equals = func(local string) bool { return hasContent(local, e) }
 	}

@@ -66,7 +66,7 @@ func (s statuses) JobStatus(_ context.Context, job protocol.CID) (api.JobStatus,
 	return status, nil
 }
 
-func TestIsOwn(t *testing.T) {
+func TestOwnAttempts(t *testing.T) {
 	jobs := statuses{
 		"own":                    {Submitter: "self"},
 		"own retry":              {Submitter: "self", RetryOf: "own"},
@@ -78,7 +78,7 @@ func TestIsOwn(t *testing.T) {
 	}
 	own := map[protocol.CID]bool{"own": true, "own retry": true, "own second retry": true}
 	for job, status := range jobs {
-		if got := IsOwn(t.Context(), jobs, status, "self"); got != own[job] {
+		if _, got := Attempts(t.Context(), jobs, status, "self"); got != own[job] {
 			t.Errorf("%s: got %t", string(job), got)
 		}
 	}

@@ -38,6 +38,7 @@ type Bundle struct {
 	self     fs.FileInfo          // the file that set writes, if any
 	script   fs.FileInfo          // see Rules.Script
 	stored   map[string]api.Piece // by local path
+	own      map[string]entry     // the entries of those files
 	reader   localset.Reader
 	dir      string
 	rules    *Rules
@@ -84,7 +85,7 @@ func (p *Packed) Size() int64 {
 // calls warn for each entry of a directory that it cannot send, or that is probably private.
 func New(set bundlefile.Adder, r *Rules, env []string, warn func(string)) (*Bundle, error) {
 	b := &Bundle{set: set, stored: map[string]api.Piece{}, dir: r.Dir, rules: r, warn: warn}
-	b.warned = map[string]bool{}
+	b.warned, b.own = map[string]bool{}, map[string]entry{}
 	b.skipped, b.private = map[string]bool{}, map[privateKind][]string{}
 	if dir, err := filepath.EvalSymlinks(r.Dir); err == nil { // ".." follows the physical path
 		b.dir = dir
@@ -298,6 +299,7 @@ func (b *Bundle) content(e entry) (api.Piece, error) {
 		return piece, fmt.Errorf("copying %q: %w", local, err)
 	}
 	b.stored[local] = piece
+	b.own[local] = e
 	return piece, nil
 }
 

@@ -135,6 +135,9 @@ func makesDir(command, dir string) bool {
 	return false
 }
 
+// ReturnsFiles reports whether the command is asked to return any file.
+func (p *Packed) ReturnsFiles() bool { return len(p.returns) > 0 }
+
 // MissingOutputs returns the local paths that the command returns, and that do not exist. Patterns do not count.
 func (p *Packed) MissingOutputs() (missing []string) {
 	for _, r := range p.returns {

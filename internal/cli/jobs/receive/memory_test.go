@@ -1,0 +1,148 @@
+package receive
+
+import (
+	"errors"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/meshnode/meshnode/internal/exec/shellcmd"
+	"github.com/meshnode/meshnode/internal/frontend/dirrecord"
+	"github.com/meshnode/meshnode/protocol"
+)
+
+var (
+	firstJob, retryJob = protocol.JobID([]byte("first")), protocol.JobID([]byte("retry"))
+	sentAt             = time.Unix(1e9, 0)
+	sentFile           = shellcmd.File{Size: int64(len("mine\n")), Attrs: shellcmd.NewAttrs(0o644, sentAt)}
+)
+
+// project is a directory that has sent the files "in" and "other" to firstJob.
+type project struct {
+	claims
+	t   *testing.T
+	dir string
+}
+
+func newProject(t *testing.T) *project {
+	t.Setenv("XDG_STATE_HOME", t.TempDir())
+	p := &project{claims: claims{sent: []string{"in", "other"}, project: true}, t: t, dir: t.TempDir()}
+	inputs := dirrecord.Inputs{}
+	for _, name := range p.sent {
+		p.write(name, "mine\n", sentAt)
+		inputs[name] = dirrecord.Input{Size: sentFile.Size, Modified: sentAt.UnixNano()}
+	}
+	dirrecord.Of(p.dir).NoteSent(firstJob, dirrecord.Follows{}, inputs)
+	return p
+}
+
+func (p *project) Find(name string) (*Original, error) {
+	original, err := p.claims.Find(name)
+	if original != nil {
+		original.Version = sentFile.Version()
+		original.Extract = func(name string, create shellcmd.CreateFunc) error {
+			f := sentFile
+			f.Name = name
+			return create.Copy(f, strings.NewReader("mine\n"))
+		}
+	}
+	return original, err
+}
+
+func (p *project) write(name, text string, at time.Time) {
+	path := filepath.Join(p.dir, name)
+	if err := errors.Join(os.WriteFile(path, []byte(text), 0o644), os.Chtimes(path, at, at)); err != nil {
+		p.t.Fatal(err)
+	}
+}
+
+// fetch plays job result for a successful task. Each change is NAME=TEXT, or a NAME that was removed. The files are
+// a second apart. It returns the project's files.
+func (p *project) fetch(attempts []protocol.CID, changes ...string) string {
+	r := &Receiver{Dir: p.dir, Existing: Refuse, Memory: Recall(p.dir, attempts)}
+	sent := Sent{Job: attempts[0], Inputs: p}
+	create := shellcmd.CreateFunc(func(f shellcmd.File) (io.WriteCloser, error) { return r.Merge(f, filepath.Join(p.dir, f.Name), sent) })
+	for i, change := range changes {
+		name, text, exists := strings.Cut(change, "=")
+		f := shellcmd.File{Name: name, Size: int64(len(text)), Removed: !exists, New: 1}
+		f.Attrs = shellcmd.NewAttrs(0o644, sentAt.Add(time.Hour+time.Duration(i)*time.Second))
+		if original, _ := p.Find(name); original != nil {
+			f.New, f.Was = 0, original.Version
+		}
+		if err := create.Copy(f, strings.NewReader(text)); err != nil {
+			p.t.Fatal(err)
+		}
+	}
+	if err := r.FinishRetry(sent, true); err != nil {
+		p.t.Fatal(err)
+	}
+	r.Finish()
+
+	var files []string
+	entries, _ := os.ReadDir(p.dir)
+	for _, e := range entries {
+		if text, err := os.ReadFile(filepath.Join(p.dir, e.Name())); err == nil {
+			files = append(files, e.Name()+"="+strings.TrimSpace(string(text)))
+		}
+	}
+	return strings.Join(files, " ")
+}
+
+func (p *project) want(got, want string) {
+	p.t.Helper()
+	if got != want {
+		p.t.Errorf("the project has %q, want %q", got, want)
+	}
+}
+
+var first, retry = []protocol.CID{firstJob}, []protocol.CID{retryJob, firstJob}
+
+func TestOnlyDeletedInputsStayDeleted(t *testing.T) {
+	p := newProject(t)
+	os.Remove(filepath.Join(p.dir, "in"))
+	p.want(p.fetch(first, "in=1", "other=1", "out=1"), "other=1 out=1")
+	os.Remove(filepath.Join(p.dir, "other"))
+	p.want(p.fetch(first, "in=1", "other=1", "out=1"), "other=1 out=1")
+
+	os.Remove(filepath.Join(p.dir, "other"))
+	os.Remove(filepath.Join(p.dir, "out"))
+	p.want(p.fetch(first, "in=1"), "in=1") // the directory was emptied
+}
+
+func TestLaterRunReplacesWhatWasFetched(t *testing.T) {
+	p := newProject(t)
+	p.fetch(first, "in=1", "out=1", "edited=1")
+	p.write("edited", "2", sentAt)
+	p.want(p.fetch(first, "in=3", "out=3", "edited=3"), "edited=2 in=3 other=mine out=3")
+
+	t.Setenv("XDG_STATE_HOME", t.TempDir()) // the record is lost
+	p.want(p.fetch(first, "in=4", "out=4"), "edited=2 in=3 other=mine out=3")
+}
+
+func TestRetryUndoesTheFailedAttempt(t *testing.T) {
+	p := newProject(t)
+	p.fetch(first, "in=bad", "other", "part=bad", "out=bad", "edited=bad", "new/dir/file=bad")
+	p.write("edited", "fix", sentAt)
+	p.want(p.fetch(retry, "out=good"), "edited=fix in=mine other=mine out=good")
+	if exists(filepath.Join(p.dir, "new")) {
+		t.Error("the failed attempt's directory has stayed")
+	}
+}
+
+func TestFilesPredateTheEditThatTheyLack(t *testing.T) {
+	p := newProject(t)
+	p.write("in", "edit\n", sentAt.Add(time.Minute))
+	p.fetch(first, "object=1", "program=1")
+
+	last := sentAt
+	for _, name := range []string{"object", "program", "in"} {
+		info, err := os.Stat(filepath.Join(p.dir, name))
+		if err != nil || !info.ModTime().After(last) {
+			t.Fatalf("%s is not newer than %v: %v, %v", name, last, info, err)
+		}
+		last = info.ModTime()
+	}
+}
