@@ -12,6 +12,7 @@ import (
 	"runtime"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 )
@@ -148,10 +149,22 @@ func copyFile(t *testing.T, from, to string) {
 
 // cleanUp kills the node, and prints its log if the test failed.
 func (p *process) cleanUp() {
+	if info, err := os.Stat(p.log); p.t.Failed() && err == nil && info.Size() == 0 {
+		p.dumpGoroutines()
+	}
 	p.kill()
 	if p.t.Failed() {
 		log, err := os.ReadFile(p.log)
 		p.t.Logf("log of node %s (%v):\n%s", p.name, err, log[max(0, len(log)-16<<10):])
+	}
+}
+
+// dumpGoroutines makes a node that has logged nothing show where it hangs.
+func (p *process) dumpGoroutines() {
+	_ = p.cmd.Process.Signal(syscall.SIGQUIT) // it may have exited
+	select {
+	case <-p.exited:
+	case <-time.After(5 * time.Second):
 	}
 }
 

@@ -40,7 +40,7 @@ const cleanupTime = 5 * time.Second
 // untilStopped returns a context that ends with an interrupt, or just before the test's timeout. Neither would reach the
 // children, which have process groups of their own.
 func untilStopped(t *testing.T) context.Context {
-	ctx, stop := signal.NotifyContext(t.Context(), os.Interrupt)
+	ctx, stop := signal.NotifyContext(t.Context(), os.Interrupt, syscall.SIGTERM)
 	context.AfterFunc(ctx, stop) // a second interrupt ends the process
 	if deadline, ok := t.Deadline(); ok {
 		var cancel context.CancelFunc

@@ -80,7 +80,13 @@ func (s Suite) Run(t *testing.T) {
 	if s.Prepare != nil {
 		r.env = s.Prepare(t)
 	}
+	if *outFlag != "" {
+		r.out() // before the work that it is for
+	}
 	switch {
+	case t.Failed():
+	case *knownFlag && len(r.known) == 0:
+		t.Errorf("%s lists no known failure", knownFile)
 	case *knownFlag:
 		inParallel(r.ctx, slices.Values(r.known), r.checkKnown)
 	case *storiesFlag != "":
@@ -89,7 +95,7 @@ func (s Suite) Run(t *testing.T) {
 		r.playSeeds()
 	}
 	if r.ctx.Err() != nil {
-		t.Errorf("not all stories were played: %v", context.Cause(r.ctx))
+		t.Errorf("not all stories were played before an interrupt or -timeout: %v", context.Cause(r.ctx))
 	}
 }
 
@@ -153,12 +159,18 @@ func parseSeeds(text string, limit time.Duration) (iter.Seq[uint64], error) {
 // playFiles plays saved stories, and shows each step with -v. It leaves out those that need the other driver.
 func (r *runner) playFiles(pattern string) {
 	paths, err := filepath.Glob(pattern)
-	if err != nil || len(paths) == 0 {
-		r.t.Fatalf("no file matches %s: %v", pattern, err)
+	if err != nil {
+		r.t.Fatalf("%s: %v", pattern, err)
+	}
+	if len(paths) == 0 {
+		r.t.Fatalf("no file matches %s", pattern)
 	}
 	inParallel(r.ctx, slices.Values(paths), func(path string) {
-		text, _ := os.ReadFile(path) // Parse refuses an empty story
-		s, err := story.Parse(string(text))
+		text, err := os.ReadFile(path)
+		var s story.Story
+		if err == nil {
+			s, err = parsePlayable(string(text))
+		}
 		if err != nil {
 			r.t.Errorf("%s: %v", path, err)
 			return
@@ -175,6 +187,18 @@ func (r *runner) playFiles(pattern string) {
 			r.t.Errorf("%s: %s", path, f)
 		}
 	})
+}
+
+// parsePlayable parses a story that was written or saved, and that some driver can play whole.
+func parsePlayable(text string) (story.Story, error) {
+	s, err := story.Parse(text)
+	if err != nil {
+		return nil, err
+	}
+	if !story.InMesh.CanPlay(s) && !story.InProject.CanPlay(s) {
+		return nil, errors.New("no driver has all features of the story")
+	}
+	return s, s.CheckNames()
 }
 
 // checkKnown fails if an entry's story no longer shows it. Each story runs in virtual time if it can.
@@ -212,7 +236,7 @@ func (r *runner) reportFailure(name string, s story.Story, p played, rule model.
 	_, original := r.classify(p.Failures)
 	began := time.Now()
 	s = story.Shrink(s, func(candidate story.Story) bool {
-		if time.Since(began) >= *shrinkFlag {
+		if time.Since(began) >= *shrinkFlag || candidate.CheckNames() != nil {
 			return false
 		}
 		replay := r.playInChild(candidate)

@@ -51,6 +51,7 @@ func (all knownFailures) nameOf(f model.Failure) string {
 
 // parseKnown reads the file of known failures. It ignores what precedes the first.
 func parseKnown(text string) (all knownFailures, err error) {
+	text = strings.ReplaceAll(text, "\r\n", "\n")
 	for _, entry := range strings.Split("\n"+text, "\n== ")[1:] {
 		name, body, _ := strings.Cut(entry, "\n")
 		k, err := parseEntry(body)
@@ -78,6 +79,6 @@ func parseEntry(body string) (k knownFailure, err error) {
 	if said, ok := strings.CutPrefix(text, "says "); ok {
 		k.text, text, _ = strings.Cut(said, "\n")
 	}
-	k.story, err = story.Parse(text)
+	k.story, err = parsePlayable(text)
 	return k, err
 }

@@ -34,6 +34,16 @@ func (p *Project) NewEdit() string {
 
 func (p *Project) isEdit(content string) bool { return slices.Contains(p.edits, content) }
 
+// isFetched reports whether a version of a path has arrived from any job.
+func (p *Project) isFetched(path, content string) bool {
+	for _, versions := range p.fetched {
+		if versions[path] == content {
+			return true
+		}
+	}
+	return false
+}
+
 func (p *Project) snapshot() Project {
 	return Project{Variable: p.Variable, edits: slices.Clone(p.edits), fetched: maps.Clone(p.fetched)}
 }

@@ -45,14 +45,15 @@ func (s *start) merge(j *Job, path string, source *Job) {
 	ours := j.sent[path]
 	returned := source.outcome.returned[path]
 	theirs := returned.versions[0]
-	_, wasFetched := j.firstAttempt().knowledge.fetched[source][path]
+	knowledge := j.firstAttempt().knowledge
+	_, wasFetched := knowledge.fetched[source][path]
 
 	switch {
 	case ours == "" || ours == theirs: // a file that was not sent was not removed
 		s.files.Write(path, theirs)
 	case !returned.isChange:
 		s.traits[path] = "unchanged-by-dependency"
-	case wasFetched:
+	case wasFetched && !knowledge.isFetched(path, ours):
 		s.traits[path] = "changed-since-fetch"
 	default:
 		s.files.Write(path, theirs)

@@ -11,7 +11,7 @@ const (
 	// maxIdle is how long a node may have room for a task that waits.
 	maxIdle = 20 * time.Second
 	// These bound the messages per second while nothing starts or ends.
-	messagesPerWaitingJob, messagesPerRun, messagesPerNode = 4, 10, 15
+	messagesPerWaitingJob, messagesPerRun, messagesPerNode = 2, 10, 15
 )
 
 // Sample is the number of messages that all nodes have sent until some time.
@@ -134,6 +134,9 @@ func (q queue) checkMessages(samples []Sample) []Failure {
 		failure := q.Fail(Chatter, witness, q.now, format, len(waiting), rate, limit)
 		for _, j := range waiting {
 			failure = failure.With("beside-" + string(j.Kind()))
+		}
+		if rate < 2*float64(limit) {
+			failure = failure.With("below-double")
 		}
 		return []Failure{failure}
 	}
