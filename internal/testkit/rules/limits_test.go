@@ -136,6 +136,9 @@ var limitConstants = map[string]string{
 	"Unix datagram sockets of a sandboxed task, and one message": "datagram.maxEnds datagram.maxPayload",
 	"Files in an image whose `chown` is deferred":                "sandbox.maxPendingOwners",
 
+	"Names of the sent files that you have changed since you fetched them from a dependency": "protocol.MaxOverrides",
+	"Records of what a user's directories have sent and fetched, up to three for each job":   "dirrecord.maxRecords dirrecord.maxBytes",
+
 	"Replicas of a service":                                  "protocol.MaxReplicas",
 	"Open versions that one update replaces":                 "protocol.MaxReplaced",
 	"Exits of a service whose logs are kept":                 "scheduler.KeptExits",
@@ -341,6 +344,8 @@ func (c constantIndex) eval(pkg string, expr ast.Expr) constant.Value {
 		switch e.Op {
 		case token.ADD, token.SUB, token.MUL:
 			return constant.BinaryOp(x, e.Op, y)
+		case token.QUO:
+			return constant.BinaryOp(x, token.QUO_ASSIGN, y) // which divides integers
 		case token.SHL:
 			if shift, ok := constant.Uint64Val(y); ok {
 				return constant.Shift(x, e.Op, uint(shift))
