@@ -75,7 +75,8 @@ func (t *Ticket) bounded() bool {
 		return true
 	}
 	counts := t.Place > 0 && t.Stops >= 0
-	return counts && len(t.Lacks) <= MaxName && inRange(t.Start, 0, MaxEstimate)
+	times := inRange(t.Start, 0, MaxEstimate) && inRange(t.Renew, 0, MaxEstimate)
+	return counts && times && len(t.Lacks) <= MaxName
 }
 
 func (m *Award) bounded() bool {

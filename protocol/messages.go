@@ -27,6 +27,8 @@ type Offer struct {
 	Stage int           `cbor:"9,keyasint,omitempty"` // of the tasks
 	// HoldsElsewhere means that the receiver must keep nothing idle for these tasks; other nodes do that.
 	HoldsElsewhere bool `cbor:"10,keyasint,omitempty"`
+	// Waited means that the job has had no task on any node for some seconds, so the mesh may have a queue.
+	Waited bool `cbor:"11,keyasint,omitempty"`
 	// Seat is set for a task with ranks.
 	Seat *SeatOffer `cbor:"60,keyasint,omitempty"`
 }
@@ -45,7 +47,8 @@ type Turn struct {
 	// Transfer is how much longer the data of one task would travel if another node ran it. A task
 	// cannot be stolen before it has been queued for that long.
 	Transfer time.Duration `cbor:"15,keyasint,omitempty"`
-	// These are set only for a script; see Policy.Script, Manifest.Created and Policy.TimeLimit.
+	// These are set for a script; see Policy.Script, Manifest.Created and Policy.TimeLimit. In an offer of other tasks,
+	// Submitted is the time from which they count as waiting. Earlier releases leave it zero there.
 	Script    bool          `cbor:"16,keyasint,omitempty"`
 	Submitted time.Time     `cbor:"17,keyasint,omitzero"`
 	Limit     time.Duration `cbor:"18,keyasint,omitempty"`
@@ -129,6 +132,8 @@ type Ticket struct {
 	// CanHold means that no earlier ticket holds room. If this one does, it expects to start after Start.
 	CanHold bool          `cbor:"4,keyasint,omitempty"`
 	Start   time.Duration `cbor:"5,keyasint,omitempty"`
+	// Renew is the delay after which the coordinator repeats its offer. Earlier releases send none.
+	Renew time.Duration `cbor:"6,keyasint,omitempty"`
 	// These are set only for a seat, which always has a Start. Ready means that the rank could start now,
 	// and Leads that the ticket has had its turn and stays first.
 	Ready bool `cbor:"60,keyasint,omitempty"`
@@ -175,6 +180,10 @@ type Ping struct {
 	// Jobs lists the jobs that the sender coordinates together with the receiver. The sender may be
 	// unaware of other jobs even if it ranks among their coordinators.
 	Jobs []CID `cbor:"6,keyasint,omitempty"`
+	// Listed identifies the list in Jobs, which is left out if the receiver has it already. Knows is the Listed of the
+	// receiver's list that the sender has. Earlier releases send neither.
+	Listed uint64 `cbor:"7,keyasint,omitempty"`
+	Knows  uint64 `cbor:"8,keyasint,omitempty"`
 	// Preparing lists some of the sender's preparations for the receiver's jobs.
 	Preparing []Preparation `cbor:"100,keyasint,omitempty"`
 }

@@ -34,7 +34,7 @@ func Strategies() []Strategy { return slices.Clone(strategies) }
 type Queue string
 
 const (
-	// FirstCome runs tasks in order of arrival. It is the default.
+	// FirstCome runs tasks in order of arrival. It is the default for a job without a priority.
 	FirstCome Queue = "fcfs"
 	// ShortestFirst favors tasks that are expected to be short.
 	ShortestFirst Queue = "sjf"
@@ -54,7 +54,9 @@ func (q Queue) known() bool { return q == "" || slices.Contains(queues, q) }
 type Policy struct {
 	Strategy Strategy `cbor:"strategy,omitempty" json:"strategy"`
 	Queue    Queue    `cbor:"queue,omitempty" json:"queue"`
-	Priority int      `cbor:"priority,omitempty" json:"priority"`
+	// Priority puts a job ahead of others. Unless the job is a script, it counts only with the queue ByPriority, which
+	// it makes the default.
+	Priority int `cbor:"priority,omitempty" json:"priority"`
 	// Retries is the number of runs of one task that may fail because of their hosts before the job
 	// fails. The default is DefaultRetries.
 	Retries int `cbor:"retries,omitempty" json:"retries"`
@@ -128,6 +130,9 @@ const SkippedMark = "meshnode: gave nothing: "
 // WithDefaults returns the policy with its defaults filled in.
 func (p Policy) WithDefaults() Policy {
 	p.Strategy = cmp.Or(p.Strategy, ByLoad)
+	if p.Priority != 0 {
+		p.Queue = cmp.Or(p.Queue, ByPriority)
+	}
 	p.Queue = cmp.Or(p.Queue, FirstCome)
 	p.Retries = cmp.Or(p.Retries, DefaultRetries)
 	return p

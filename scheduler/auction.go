@@ -22,6 +22,7 @@ import (
 //     the bidder has reserved.
 type auction struct {
 	plan     *Plan
+	clock    *jobClock
 	rng      *rand.Rand
 	history  *history
 	took     runTimes
@@ -37,6 +38,12 @@ type auction struct {
 
 	tickets tickets
 	search  roomSearch
+	active  time.Time // when a task was last claimed or finished, or else the first tick
+}
+
+// hasWaited reports whether the job has had no task on any node for some seconds.
+func (a *auction) hasWaited(now time.Time) bool {
+	return !a.active.IsZero() && now.Sub(a.active) > worker.GatherFor
 }
 
 func (a *auction) place(now time.Time) ([]Effect, wait) { return a.placeWithin(now, unrestricted{}) }
@@ -166,6 +173,10 @@ func (a *auction) open(now time.Time, keys []protocol.Key, ask []Node, backupFor
 	message := protocol.Offer{
 		Job: a.plan.Job, Reservation: id, Tasks: len(keys), Stage: stage,
 		Needs: NeedsOf(a.plan.Manifest, stage), Estimate: min(a.selector.roomUnit(stage), protocol.MaxEstimate), Turn: a.assigner.turnFor(keys[0]),
+	}
+	message.Waited = a.hasWaited(now)
+	if !message.Turn.Script {
+		message.Turn.Submitted = a.waitingSince(now, stage)
 	}
 	if trip = significantTrip(trip); trip > 0 {
 		message.Wait = worker.BidTTL + trip

@@ -14,7 +14,11 @@ func (a *auction) bid(now time.Time, from peer.ID, b *protocol.Bid, tick func(ti
 	if b.Wake {
 		return a.wakeUp(now, from, b, tick)
 	}
+	open := len(a.offers.open)
 	out := a.noteBid(now, from, b)
+	if len(a.offers.open) < open && len(a.tickets.at) > 0 { // other nodes may await an offer, or their tickets' return
+		out = append(out, tick(now)...)
+	}
 	return append(out, a.continueSearch(now, tick)...)
 }
 

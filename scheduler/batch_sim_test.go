@@ -93,6 +93,7 @@ func (b *batchSim) submit(spec batchJob) *batchJob {
 		Policy: protocol.Policy{Script: !j.commands, Priority: j.priority, TimeLimit: j.limit, Preemptible: j.preemptible, AtOnce: j.atOnce},
 		Stages: Stages(Chain{Table: simSplits, Splits: j.tasks, Map: protocol.Program{Kind: protocol.Exec, Errands: true}}),
 	}
+	m.Policy = m.Policy.WithDefaults()
 	m.Schedule = j.schedule
 	if j.on != "" {
 		m.Require.Nodes = []string{j.on}

@@ -102,7 +102,7 @@ func NewSteward(plan *Plan, self peer.ID, rng *rand.Rand) *Steward {
 		offers: s.offers, router: s.router,
 	}
 	s.auction = &auction{
-		plan: plan, rng: rng, history: s.history, took: s.took, cluster: s.cluster,
+		plan: plan, clock: s.clock, rng: rng, history: s.history, took: s.took, cluster: s.cluster,
 		backoffs: s.backoffs, claims: s.claims, offers: s.offers, retries: s.retries, space: s.space,
 		router: s.router, selector: s.selector, assigner: s.assigner,
 	}
@@ -188,6 +188,7 @@ func (s *Steward) Received(now time.Time, r *protocol.Receipt) []Effect {
 		Kind: protocol.EventDone, Tasks: []protocol.Key{r.Task}, Peer: r.Worker, Took: r.Took, CommandsFailed: r.Outcome().FailedItems,
 	})
 	s.took[r.Task.Stage].add(r.Took)
+	s.auction.active = now
 	s.backoffs.delivered(r.Worker)
 	s.space.progressed()
 	s.rivals.received(r)

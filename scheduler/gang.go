@@ -177,7 +177,7 @@ func (g *gang) forgetLost(now time.Time, nodes []Node) (out []Effect) {
 		if n == nil {
 			out = append(out, g.release(id, g.id))
 		}
-		if n == nil || hasTicket && t.isLost(now, n, true) {
+		if n == nil || hasTicket && t.isLost(now, n) {
 			g.places.forget(id)
 			delete(g.asked, id)
 		}

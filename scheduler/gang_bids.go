@@ -51,8 +51,10 @@ func (g *gang) answered(now time.Time, from peer.ID, b *protocol.Bid) bool {
 		g.places.forget(from)
 	} else {
 		n, _ := member.Find(g.cluster.live, from)
-		g.places.set(from, issued{Ticket: *b.Ticket, offer: g.id, boot: n.Boot, asOf: now})
-		q.renew = now.Add(worker.RenewAfter(true, b.Ticket.Place))
+		t := issued{Ticket: *b.Ticket, offer: g.id, boot: n.Boot, asOf: now}
+		t.Renew = worker.RenewAfter(true, t.Place)
+		g.places.set(from, t)
+		q.renew = now.Add(t.Renew)
 	}
 	if b.Wake {
 		q.renew = now // the node keeps the room until the next offer

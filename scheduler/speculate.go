@@ -64,8 +64,9 @@ func (sp *speculator) speculate(now time.Time) []Effect {
 			break
 		}
 		c := sp.claims.primary.of[k]
+		held := sp.claims.perNode()
 		ask := sp.selector.candidates(now, k, slices.DeleteFunc(sp.plan.votes.eligible(k, sp.cluster.capable(k.Stage)), func(n Node) bool {
-			return n.ID == c.by || slices.Contains(c.from, n.ID)
+			return n.ID == c.by || slices.Contains(c.from, n.ID) || sp.selector.room(&n, k.Stage, held) == 0
 		}))
 		if len(ask) == 0 {
 			continue

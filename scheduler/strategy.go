@@ -18,7 +18,7 @@ import (
 //
 // Invariants:
 //   - It changes no claim or offer. The auction carries out its choices.
-//   - A candidate is not backing off, has no unanswered offer, and is expected to have room.
+//   - A candidate is not backing off, has no unanswered offer, and is expected to have room or to issue a ticket.
 type selector struct {
 	plan     *Plan
 	self     peer.ID
@@ -102,13 +102,20 @@ func (p *Plan) failedOn(k protocol.Key) map[peer.ID]bool {
 	return failed
 }
 
-// askable returns the nodes that can be sent an offer now, and are expected to have room.
+// askable returns the nodes that can be sent an offer now, and are expected to have room or to keep the job's place.
 func (sel *selector) askable(now time.Time, stage int, nodes []Node, held map[peer.ID]int) []Node {
 	asked := sel.offers.awaited()
 	return slices.DeleteFunc(slices.Clone(nodes), func(n Node) bool {
 		backingOff := sel.backoffs.active(now, n.ID) || sel.space.bars(n.ID)
-		return backingOff || asked[n.ID] || sel.room(&n, stage, held) == 0
+		isFull := sel.room(&n, stage, held) == 0 && !sel.keepsPlace(&n, stage)
+		return backingOff || asked[n.ID] || isFull
 	})
+}
+
+// keepsPlace reports whether a node that is full with the job's tasks must still be asked, for a ticket. That is so if
+// it queues none in advance, because each slot that becomes free would go to another job.
+func (sel *selector) keepsPlace(n *Node, stage int) bool {
+	return worker.Capacity(1, sel.roomUnit(stage), significantTrip(n.Trip)) == 1
 }
 
 // distantTrip is a round-trip time that exceeds the run time of a tiny task.

@@ -141,18 +141,22 @@ func (s *Steward) Begin(now time.Time) []Effect {
 	return append(out, s.Tick(now)...)
 }
 
-// Resting reports whether the job is a script that only waits: no node holds or has been offered one of its
-// tasks. Thousands of those may be queued, and what concerns them arrives as a message. The caller may then
-// tick it every RestEvery, and omit the heartbeats that claim none of its tasks.
+// Resting reports whether the job only waits: no node holds or has been offered one of its tasks. Thousands
+// of jobs may be queued, and what concerns them arrives as a message. The caller may then tick it every
+// RestEvery, and omit the heartbeats that claim none of its tasks.
 func (s *Steward) Resting() bool {
 	return s.waits && s.claims.empty() && !s.placer.backlog().awaitsBids
 }
 
 // noteRest records whether a Tick has left nothing to do until an event arrives.
 func (s *Steward) noteRest(now time.Time) {
-	openScript := s.plan.traits.Scripts && !s.plan.complete() && s.plan.Ledger.Fact(protocol.Stopped) == nil
+	if s.auction.active.IsZero() || !s.claims.empty() {
+		s.auction.active = now
+	}
+	isOpen := !s.plan.complete() && s.plan.Ledger.Fact(protocol.Stopped) == nil
+	mayRest := s.plan.traits.Scripts || s.auction.hasWaited(now) // short tasks leave gaps between their claims
 	blocked := s.role.inCharge(now) && (s.waiting.text != "" || s.placer.backlog().hasTickets)
-	s.waits = openScript && (!s.role.acting || blocked)
+	s.waits = isOpen && mayRest && (!s.role.acting || blocked)
 	if s.Resting() { // without heartbeats, these would be outdated when a task is awarded
 		s.claims.forgetHeartbeats()
 	}

@@ -19,8 +19,8 @@ import (
 // The time doubles with each move. Promises are estimates, so the job could otherwise move forever.
 const minHold = 5 * time.Second
 
-// tickets is a coordinator's view of its job's places on the waitlists of workers. A large task has a ticket
-// on every node that could run it, but holds room on only one.
+// tickets is a coordinator's view of its job's places on the waitlists of workers. A job that waits has one ticket
+// on every node that could run it. A large task holds room on only one of those.
 type tickets struct {
 	at      map[peer.ID]issued
 	ready   int       // the tasks that wait, up to the number of nodes
@@ -118,9 +118,10 @@ func (a *auction) noteTicket(now time.Time, from peer.ID, b *protocol.Bid) {
 		a.tickets.forget(from)
 		return
 	}
-	a.backoffs.start(from, now.Add(worker.RenewAfter(a.plan.traits.Scripts, b.Ticket.Place))) // or until it wakes this node
 	n, _ := member.Find(a.cluster.live, from)
 	t := issued{Ticket: *b.Ticket, offer: b.Reservation, boot: n.Boot, asOf: now, since: cmp.Or(a.tickets.at[from].since, now)}
+	t.Renew = cmp.Or(t.Renew, worker.RenewAfter(a.plan.traits.Scripts, t.Place))
+	a.backoffs.start(from, now.Add(t.Renew)) // or until it wakes this node
 	for _, id := range a.tickets.note(from, t) {
 		a.backoffs.end(id)
 	}
@@ -143,7 +144,7 @@ func (a *auction) awaitsStationary(now time.Time, n Node) bool {
 // those that were not renewed.
 func (a *auction) forgetLostTickets(now time.Time) {
 	for id, t := range a.tickets.at {
-		if n, alive := member.Find(a.cluster.live, id); !alive || t.isLost(now, &n, a.plan.traits.Scripts) {
+		if n, alive := member.Find(a.cluster.live, id); !alive || t.isLost(now, &n) {
 			a.tickets.forget(id)
 			a.backoffs.end(id)
 		}
@@ -151,8 +152,8 @@ func (a *auction) forgetLostTickets(now time.Time) {
 }
 
 // isLost reports whether a ticket has expired, or its live node has restarted or stopped accepting work.
-func (t issued) isLost(now time.Time, n *Node, script bool) bool {
-	expired := now.Sub(t.asOf) > worker.TicketLives*worker.RenewAfter(script, t.Place)
+func (t issued) isLost(now time.Time, n *Node) bool {
+	expired := now.Sub(t.asOf) > worker.TicketLives*t.Renew
 	refusesWork := n.Paused || n.Draining
 	return expired || n.Boot != t.boot || refusesWork
 }
@@ -178,12 +179,34 @@ func (a *auction) returnTickets() (out []Effect) {
 }
 
 // wakeUp handles a worker's message that a ticket's turn has come. The coordinator makes an offer at
-// once, or returns the ticket if it has nothing to offer.
+// once, or returns the ticket if it has nothing to offer to that worker. It keeps the ticket while
+// all waiting tasks are in offers to other nodes, which may have no room.
 func (a *auction) wakeUp(now time.Time, from peer.ID, b *protocol.Bid, tick func(time.Time) []Effect) []Effect {
 	a.backoffs.hasRoom(from)
 	out := tick(now)
-	if len(a.offers.open) == 0 {
+	if a.offers.awaited()[from] {
+		return out
+	}
+	unoffered := a.assigner.throttle(now, a.plan.Ready(1, a.assigner.taken))
+	if len(a.offers.open) == 0 || len(unoffered) > 0 {
 		out = append(out, a.returnTicket(from, b.Reservation))
 	}
 	return out
+}
+
+// waitingSince returns the time by which workers order the tickets of a stage that is no script's. A job starts in the
+// order of submission, and falls back by the time that its tasks have run, so that jobs take turns. It never falls back
+// by more than one task from now. Joining results costs it no turn.
+func (a *auction) waitingSince(now time.Time, stage int) time.Time {
+	m := a.plan.Manifest
+	since := m.Created
+	if len(m.Stages[stage].Steps) > 0 {
+		for i := range a.took {
+			since = since.Add(a.took[i].Sum())
+		}
+	}
+	if latest := a.clock.at(now).Add(a.took[stage].Mean()); since.After(latest) && a.plan.Done() > 0 {
+		return latest
+	}
+	return since
 }

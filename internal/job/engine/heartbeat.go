@@ -20,7 +20,8 @@ type heartbeater struct {
 	*deps
 	loop     *loop
 	sent     time.Time // of the last round
-	firstJob int       // the index of the job with which the next round begins
+	lists    heartbeat.JobLists
+	firstJob int // the index of the job with which the next round begins
 }
 
 // sendAll tells the coordinators of this node's tasks, and its fellow coordinators, that it
@@ -49,6 +50,7 @@ func (hb *heartbeater) sendAll(now time.Time) {
 	for id, h := range out {
 		h.Boot = hb.Cluster.Boot()
 		h.Clock = hb.Cluster.Clock.Local()
+		hb.lists.Shorten(now, id, &h.Ping)
 		hb.loop.send(id, &h.Ping)
 	}
 }
@@ -120,7 +122,7 @@ func (hb *heartbeater) receive(now time.Time, from peer.ID, p *protocol.Ping) {
 			hb.loop.loans.renew(now, from, p.Boot)
 		}
 	}
-	for _, id := range p.Jobs {
+	for _, id := range hb.lists.Jobs(now, from, p) {
 		if j := hb.loop.jobs[id]; j != nil {
 			j.coordinator.Fellow(now, from)
 		}

@@ -146,6 +146,9 @@ func NewManifest(now time.Time, spec *api.JobSpec, stages []protocol.Stage) *pro
 		After: spec.After, Conditions: spec.Conditions, Overrides: spec.Overrides,
 		Created: now, RunUntil: runUntil, KeepUntil: runUntil.Add(orDefault(spec.Keep, protocol.KeepFor)),
 	}
+	if m.Policy.Priority != 0 { // workers look only at the queue that the manifest names
+		m.Policy.Queue = m.Policy.WithDefaults().Queue
+	}
 	if len(m.Overrides) > 0 { // an earlier worker would give the script the versions that the user has changed
 		m.Require.Labels = slices.Concat(m.Require.Labels, []string{protocol.LevelOverrides.Label()})
 	}

@@ -66,6 +66,22 @@ func (p *Pool) Usage() protocol.Usage { return p.Clone().used }
 // FreeMemory returns the bytes that are not reserved.
 func (p *Pool) FreeMemory() int64 { return max(0, p.has.Memory-p.used.Memory) }
 
+// DominantShare returns the largest fraction that is in use of the memory, the GPUs or any named resource.
+func (p *Pool) DominantShare() float64 {
+	most := max(fraction(p.used.Memory, p.has.Memory), p.gpuShare())
+	for i, a := range p.has.Resources {
+		most = max(most, fraction(p.used.Resources[i], a.N))
+	}
+	return most
+}
+
+func fraction[N int | int64](part, whole N) float64 {
+	if whole <= 0 {
+		return 0
+	}
+	return float64(part) / float64(whole)
+}
+
 // Find returns the grant that r would get now, without taking it.
 func (p *Pool) Find(r Request) (Grant, bool) {
 	if r.Memory > p.FreeMemory() || !p.hasAmounts(r.Resources) {

@@ -30,6 +30,15 @@ func (p *Pool) Devices(g Grant) []protocol.GPU {
 	return out
 }
 
+// gpuShare returns the fraction of the GPUs that is in use. Each counts by its time or its memory, whichever is more.
+func (p *Pool) gpuShare() float64 {
+	sum := 0.0
+	for i, used := range p.used.GPUs {
+		sum += max(fraction(used.Milli, protocol.WholeGPU), fraction(used.Memory, p.has.GPUs[i].Memory))
+	}
+	return sum / float64(max(1, len(p.has.GPUs)))
+}
+
 // shareOf returns what r would take of a device, and whether the device is large enough. A whole
 // device includes all of its memory, and a fraction that names no amount includes that fraction.
 func (p *Pool) shareOf(r Request, device int) (share, bool) {

@@ -41,6 +41,9 @@ func (a *Average) Add(d time.Duration) {
 	a.N++
 }
 
+// Sum returns the sum.
+func (a Average) Sum() time.Duration { return a.sum }
+
 // Mean returns the mean, or 0 if nothing was added.
 func (a Average) Mean() time.Duration {
 	if a.N == 0 {

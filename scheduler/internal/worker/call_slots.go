@@ -220,10 +220,3 @@ func (c *callSlots) grant(now time.Time, free, kept int) []effect.Effect {
 	}
 	return out
 }
-
-// callers adds the peers whose calls hold slots here.
-func (c *callSlots) callers(to map[peer.ID]bool) {
-	for _, s := range c.held {
-		to[s.by.Peer] = true
-	}
-}

@@ -133,6 +133,7 @@ func (w *Worker) Pause() []effect.Effect {
 
 // Resume makes a paused worker accept tasks and calls again.
 func (w *Worker) Resume(now time.Time) []effect.Effect {
-	w.paused, w.waitlist.gathered = false, false
+	w.paused = false
+	w.waitlist.available = time.Time{}
 	return w.fill(now)
 }

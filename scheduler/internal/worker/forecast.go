@@ -22,6 +22,10 @@ type forecast struct {
 	pool  *alloc.Pool
 	cores int // may be negative
 
+	served int // the slots that tickets have taken
+	// servedUnqueued means that one of those must start at once, so that queued tasks would take its room.
+	servedUnqueued bool
+
 	withPreemptible bool // preemptible tasks take room in it; see leftover
 
 	starting []tenant // the work that has been accepted or served, but does not run yet
@@ -105,6 +109,10 @@ func (f *forecast) take(t *ticket, n int) (taken int, last alloc.Grant) {
 			h.pool.Claim(g)
 		}
 		f.accept(t.demand, t.limit)
+		f.served += t.cores
+		if !t.mayQueue() {
+			f.servedUnqueued = true
+		}
 		last = g
 	}
 	return taken, last
@@ -140,7 +148,10 @@ func (f *forecast) serve(t *ticket) (taken int, last alloc.Grant) {
 			return 1, g
 		}
 	}
-	taken, last = f.take(t, t.tasks)
+	taken = f.takeQueued(t)
+	if taken == 0 {
+		taken, last = f.take(t, t.tasks)
+	}
 	switch {
 	case taken == t.tasks:
 	case !t.large:

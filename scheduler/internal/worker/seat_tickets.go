@@ -130,15 +130,15 @@ func (f *forecast) isBlocked(t *ticket) bool {
 // attempt and the rank can start, it also reserves the seat.
 func (s *seating) offered(now time.Time, from peer.ID, o *protocol.Offer, d demand, bid *protocol.Bid) {
 	l := &s.w.waitlist
-	l.noteScript(now, o.Turn.Submitted)
-	t, known := l.ticketFor(now, from, o)
+	l.noteOffer(now, o)
+	t, known := s.w.ticketFor(now, from, o, d)
 	if !known && !l.add(t) {
 		return
 	}
 	if t.seat == nil {
 		t.seat = &seatTicket{}
 	}
-	t.demand, t.large = d, true
+	t.large = true
 	t.seat.task, t.seat.turn, t.seat.stalled = o.Seat.Task, o.Seat.Turn, o.Seat.Stalled
 	t.seat.backfill = now.Add(o.Seat.Backfill)
 	if t == l.lead && !t.holds {

@@ -2,8 +2,10 @@ package worker
 
 import (
 	"slices"
+	"time"
 
 	"github.com/meshnode/meshnode/scheduler/internal/alloc"
+	"github.com/meshnode/meshnode/scheduler/internal/effect"
 )
 
 // Every job ends with a small built-in task, which must not wait for hours behind the programs of
@@ -19,6 +21,23 @@ func (w *Worker) hasSpareSlot() bool {
 		}
 	}
 	return w.UsedSlots() > 0
+}
+
+// canBidSpareSlot reports whether the spare slot is free, and no open bid may have promised it.
+func (w *Worker) canBidSpareSlot() bool { return w.hasSpareSlot() && len(w.reserved) == 0 }
+
+// wakeForSpareSlot wakes the coordinator of the first built-in task that waits, if it could have the spare slot.
+func (w *Worker) wakeForSpareSlot(now time.Time) []effect.Effect {
+	l := &w.waitlist
+	if l.builtins == 0 || !w.accepts() || !w.canBidSpareSlot() {
+		return nil
+	}
+	at := slices.IndexFunc(l.tickets, func(t *ticket) bool { return t.builtin && !l.silent[t.coordinator] })
+	if at < 0 || now.Sub(l.tickets[at].woken) < wakeEvery {
+		return nil
+	}
+	t := l.tickets[at]
+	return []effect.Effect{effect.Send{To: t.coordinator, Message: t.wake(now)}}
 }
 
 // advanceBuiltin moves the first task that can start in the spare slot to the head of the queue, and

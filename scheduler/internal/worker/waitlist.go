@@ -1,6 +1,7 @@
 package worker
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -12,14 +13,14 @@ import (
 	"github.com/meshnode/meshnode/scheduler/internal/timing"
 )
 
-// A script, or a task that needs more than one slot and that slot's share of memory, is bound to a node
-// only when it can start there (the late binding of Ousterhout et al., "Sparrow", 2013). Until then it
-// stays with its coordinator, and each worker that could run it keeps a ticket on its waitlist. A
-// worker serves tickets in order, and wakes the coordinator when a ticket's turn comes. The first
-// node to have room therefore gets the task. See decision 37 in docs/design/decisions.md.
+// A task that finds no room stays with its coordinator, and each worker that could run it keeps a ticket
+// on its waitlist. A worker serves tickets in order, and wakes the coordinator when a ticket's turn comes.
+// The first node to have room therefore gets the task (the late binding of Ousterhout et al., "Sparrow",
+// 2013). A script or a large task has room only where it can start, and a small task also in a queue that
+// moves; see queue_room.go, and decision 37 in docs/design/decisions.md.
 const (
-	// A coordinator renews a script's ticket after renewPerPlace for each place on the waitlist, so that a
-	// long queue causes little traffic. Any other ticket is renewed after timing.FullWait.
+	// A coordinator renews a ticket after renewPerPlace for each place on the waitlist, so that a long queue
+	// causes little traffic.
 	renewPerPlace = 250 * time.Millisecond
 	maxRenew      = time.Minute
 	// TicketLives is the number of those intervals for which a ticket lasts.
@@ -28,16 +29,17 @@ const (
 	// resources for a coordinator that does not respond.
 	wakeEvery = 100 * time.Millisecond
 	wakeTTL   = timing.FullWait + 2*BidTTL
-	// GatherFor is how long a node that has just become available collects tickets before it starts a script.
+	// GatherFor is how long a node that has just become available collects tickets before it starts a program.
 	// By then, every coordinator has noticed the node and made an offer.
 	GatherFor = 2*timing.RestEvery + timing.FullWait/2
 	// expirePerTicket spaces the searches for expired tickets, so that their cost does not grow with the list.
 	expirePerTicket = 200 * time.Microsecond
 )
 
-// RenewAfter returns when a ticket in the given place is renewed.
-func RenewAfter(script bool, place int) time.Duration {
-	if !script {
+// RenewAfter returns when a ticket in the given place is renewed. Where an earlier release takes part, only the
+// tickets of scripts go by their place.
+func RenewAfter(byPlace bool, place int) time.Duration {
+	if !byPlace {
 		return timing.FullWait
 	}
 	return max(timing.FullWait, time.Duration(min(place, int(maxRenew/renewPerPlace)))*renewPerPlace)
@@ -60,67 +62,62 @@ func (w *Worker) isLarge(d demand) bool {
 	return d.cores > 1 || d.Exclusive() || d.Memory > min(w.memory/int64(w.slots), w.pool.FreeMemory()+w.preempt.memory())
 }
 
-// admit returns how many tasks of an offer the waitlist allows, given the number that the queue has
-// room for. It describes the offer's ticket, if the remaining tasks have one.
-func (w *Worker) admit(now time.Time, from peer.ID, o *protocol.Offer, d demand, room int) (int, *protocol.Ticket) {
-	l, large, script := &w.waitlist, w.isLarge(d), o.Turn.Script
-	if !large && !script && len(l.ordinary()) == 0 {
-		return room, nil
-	}
-	if script {
-		l.noteScript(now, o.Turn.Submitted)
-	}
-	t, known := l.ticketFor(now, from, o)
-	t.demand, t.large = d, large
-	if t == l.holder && !(large && t.holds) {
+// admit fills in how many tasks of an offer can be taken now, and the ticket with which the others wait.
+func (w *Worker) admit(now time.Time, from peer.ID, o *protocol.Offer, d demand, bid *protocol.Bid) {
+	l, script := &w.waitlist, o.Turn.Script
+	l.noteOffer(now, o)
+	t, known := w.ticketFor(now, from, o, d)
+	if t == l.holder && !(t.large && t.holds) {
 		l.holder = nil
 	}
+
 	f, at := w.forecastBefore(now, t)
 	want := o.Tasks
 	isRival := func(x *ticket) bool { return x != t && !x.owner.givesWay }
-	if !script && large && slices.ContainsFunc(l.tickets[at:], isRival) { // jobs take turns
+	if !script && t.large && slices.ContainsFunc(l.tickets[at:], isRival) { // jobs take turns
 		want = 1
 	}
-	tasks := 0
-	if gathering := script && now.Before(l.opens); !gathering { // otherwise its ticket must not count the room as taken
-		tasks, _ = f.take(t, want)
+	if !l.holdsBack(now, t) { // otherwise its ticket must not count the room as taken
+		queueRoom := min(want, f.queueRoom(t))
+		starting, _ := f.take(t, want)
+		bid.Tasks = max(starting, queueRoom)
 	}
-	switch builtin := len(o.Needs.Kinds) == 0; {
-	case large || script:
-	case builtin && l.scripts == 0, !f.slotsHeld && d.Memory == 0: // built-in tasks, such as a job's last, end soon
-		tasks = room
-	default:
-		tasks = min(room, tasks)
+	if bid.Tasks == 0 && t.builtin && w.canBidSpareSlot() {
+		bid.Tasks = 1
+		bid.Start = leadTime // so that an idle node is preferred
 	}
-	// A small task needs a ticket only to get its turn among the others.
-	competes := large || l.scripts > 0 || slices.ContainsFunc(l.ordinary(), func(x *ticket) bool { return x.large })
-	scriptsLeft := script && tasks < o.Tasks
-	waits := scriptsLeft || tasks == 0 && competes
+
+	waits := bid.Tasks == 0 || script && bid.Tasks < o.Tasks
 	if known && !waits {
-		l.remove(func(x *ticket) bool { return x == t })
+		l.drop(t)
 	}
 	if !waits || !known && !l.add(t) {
-		return tasks, nil
+		return
 	}
-	t.until = now.Add(TicketLives*RenewAfter(script, at+1) + timing.MaxTrip)
-	if script {
-		t.tasks = o.Tasks - tasks
+	if script || !t.large {
+		t.tasks = o.Tasks - bid.Tasks
 	}
-	return tasks, f.describe(t, at+1)
+	bid.Ticket = f.describe(t, at+1)
+	bid.Ticket.Renew = RenewAfter(script || !o.Turn.Submitted.IsZero(), at+1)
+	t.until = now.Add(TicketLives*bid.Ticket.Renew + timing.MaxTrip)
 }
 
-// noteScript records the offer of a script. If the first one is old, the mesh has a queue already.
-func (l *waitlist) noteScript(now, submitted time.Time) {
-	if !l.gathered && now.Sub(submitted) > GatherFor {
-		l.opens = now.Add(GatherFor)
+// noteOffer records an offer. If one of the first has waited, the mesh has a queue already.
+func (l *waitlist) noteOffer(now time.Time, o *protocol.Offer) {
+	l.available = cmp.Or(l.available, now)
+	isOldScript := o.Turn.Script && now.Sub(o.Turn.Submitted) > GatherFor
+	if o.Waited || isOldScript {
+		l.opens = l.available.Add(GatherFor)
 	}
-	l.gathered = true
 }
+
+// holdsBack reports whether a ticket must wait until the node has gathered those of the other jobs.
+func (l *waitlist) holdsBack(now time.Time, t *ticket) bool { return !t.builtin && now.Before(l.opens) }
 
 // forecastBefore returns the forecast after the tickets that precede t, and their number.
 func (w *Worker) forecastBefore(now time.Time, t *ticket) (*forecast, int) {
 	l := &w.waitlist
-	l.rank(now, w.running, w.slots)
+	w.rankTickets(now)
 	at, f := l.placeOf(t), w.forecast(now)
 	ordinary := min(at, len(l.ordinary()))
 	f.serveAll(l.tickets[:ordinary])
@@ -140,17 +137,35 @@ func (f *forecast) serveAll(tickets []*ticket) {
 	}
 }
 
-// ticketFor returns the ticket of an offer's stage, and whether it is on the waitlist already.
-func (l *waitlist) ticketFor(now time.Time, from peer.ID, o *protocol.Offer) (t *ticket, known bool) {
-	of := jobStage{o.Job, o.Stage}
-	if t, known = l.byStage[of]; !known {
-		t = &ticket{of: of, tasks: 1, owner: ownerOf(&o.Turn), due: now.Add(policyOffset(&o.Turn))}
+// ticketFor returns the ticket of an offer, and whether it is on the waitlist already. A ticket for other tasks of the
+// job makes way for it, because a coordinator offers one stage at a time.
+func (w *Worker) ticketFor(now time.Time, from peer.ID, o *protocol.Offer, d demand) (t *ticket, known bool) {
+	l := &w.waitlist
+	large := w.isLarge(d)
+	builtin := len(o.Needs.Kinds) == 0 && !large && !o.Turn.Script
+	t, known = l.byJob[ticketKey{o.Job, o.Turn.Script}]
+	if known && (t.of.stage != o.Stage || t.builtin != builtin) {
+		l.drop(t)
+		known = false
+	}
+	if !known {
+		t = &ticket{of: jobStage{o.Job, o.Stage}, tasks: 1, owner: ownerOf(&o.Turn), due: dueTime(now, &o.Turn), builtin: builtin}
 		t.share = l.shareOf(t.owner)
 		if o.Turn.Script {
-			t.priority, t.due = o.Turn.Priority, o.Turn.Submitted
+			t.priority = o.Turn.Priority
 		}
 	}
-	t.coordinator, t.offer, t.woken, t.holds, t.limit = from, o.Reservation, time.Time{}, !o.HoldsElsewhere, o.Turn.Limit
+
+	t.demand = d
+	t.large = large
+	t.holds = !o.HoldsElsewhere
+	t.limit = o.Turn.Limit
+	t.turn = o.Turn
+	t.trip = max(0, o.Wait-BidTTL)
+	t.capacity = Capacity(w.slots, o.Estimate, t.trip)
+	t.coordinator = from
+	t.offer = o.Reservation
+	t.woken = time.Time{}
 	return t, known
 }
 
@@ -162,12 +177,13 @@ func (w *Worker) serveWaitlist(now time.Time) []effect.Effect {
 	if len(l.tickets) == 0 || w.paused {
 		return nil
 	}
-	l.rank(now, w.running, w.slots)
+	w.rankTickets(now)
 	l.passes++
 	f := w.forecast(now)
 	out := f.wakeAll(l.ordinary())
 	l.slotsHeld = f.slotsHeld || f.cores <= 0
 	f.keepHolderFirst()
+	out = append(out, w.wakeForSpareSlot(now)...)
 	if l.preemptible > 0 {
 		f = f.leftover()
 		out = append(out, f.wakeAll(l.tickets[len(l.ordinary()):])...)
@@ -188,8 +204,7 @@ func (f *forecast) wakeAll(tickets []*ticket) (out []effect.Effect) {
 		if f.settled() {
 			break
 		}
-		stillGathering := t.owner.scripts && now.Before(l.opens)
-		passedOver := l.silent[t.coordinator] || !w.accepts() || stillGathering
+		passedOver := l.silent[t.coordinator] || !w.accepts() || l.holdsBack(now, t)
 		if t.lease == nil && passedOver {
 			continue
 		}

@@ -2,8 +2,6 @@ package worker
 
 import (
 	"cmp"
-	"maps"
-	"math"
 	"slices"
 	"time"
 
@@ -13,12 +11,8 @@ import (
 	"github.com/meshnode/meshnode/scheduler/internal/lists"
 )
 
-const (
-	// maxTickets bounds a waitlist. If it is full, the last ticket makes way for one that precedes it.
-	maxTickets = 1 << 14
-	// usageHalfLife is how fast a node forgets who has used it.
-	usageHalfLife = 4 * time.Hour
-)
+// maxTickets bounds a waitlist. If it is full, the last ticket makes way for one that precedes it.
+const maxTickets = 1 << 14
 
 // ticket is a place on the waitlist, either for the next tasks of a stage or for a pool worker.
 type ticket struct {
@@ -30,7 +24,12 @@ type ticket struct {
 	owner    owner
 	share    *share
 	priority int       // of a script
-	due      time.Time // when a script was submitted; otherwise the arrival, shifted by the queue policy
+	due      time.Time // see dueTime
+
+	builtin  bool          // its tasks may use the spare slot
+	turn     protocol.Turn // of the latest offer
+	trip     time.Duration // to a distant coordinator
+	capacity int           // see Capacity
 
 	of          jobStage
 	coordinator peer.ID
@@ -42,23 +41,13 @@ type ticket struct {
 	seat  *seatTicket // if set, the ticket is for a rank
 }
 
-// owner identifies one of the parties that share a node. A submitter's scripts are apart from its other
-// work, which would otherwise wait for all of them.
-type owner struct {
-	submitter peer.ID
-	scripts   bool
-	givesWay  bool // its scripts are preemptible
+// ticketKey identifies the ticket of a job. Its scripts have one, and all its other tasks share another.
+type ticketKey struct {
+	job     protocol.CID
+	scripts bool
 }
 
-func ownerOf(t *protocol.Turn) owner { return owner{t.Submitter, t.Script, givesWay(t)} }
-
-// share is an owner's use of the node.
-type share struct {
-	slots   int     // those that its tasks take now
-	used    float64 // slot seconds of the tasks that ended while others waited, with decay
-	tickets int
-	rank    int // lower goes first
-}
+func (t *ticket) key() ticketKey { return ticketKey{t.of.job, t.owner.scripts} }
 
 // waitlist keeps tickets in the order in which they are served: by priority, then by fair share, then by
 // their due times. Only scripts have a priority. Other tickets compete with the most urgent scripts.
@@ -66,18 +55,19 @@ type share struct {
 //
 // Invariants:
 //   - The order depends on the ranks of the shares, on top and on lead. A change of those sorts again.
-//   - A stage has at most one ticket, and byStage has exactly the tickets of stages.
-//   - scripts, leases, preemptible and each share's tickets count the tickets in the list.
+//   - No two tickets of jobs have the same key, and byJob has exactly those tickets.
+//   - scripts, builtins, leases, preemptible and each share's tickets count the tickets in the list.
 type waitlist struct {
-	tickets []*ticket
-	byStage map[jobStage]*ticket
-	scripts int // the number of tickets of scripts that are not preemptible
-	leases  int // and of pool workers
+	tickets  []*ticket
+	byJob    map[ticketKey]*ticket
+	scripts  int // the number of tickets of scripts that are not preemptible
+	builtins int // of built-in tasks
+	leases   int // and of pool workers
 
 	preemptible int // the number of tickets of preemptible scripts
 
-	gathered bool      // a script has been offered since the node became available
-	opens    time.Time // no script starts before then; see GatherFor
+	available time.Time // the first offer since the node became available
+	opens     time.Time // no program starts before then; see GatherFor
 
 	shares  map[owner]*share
 	ranked  time.Time
@@ -95,18 +85,11 @@ type waitlist struct {
 }
 
 func newWaitlist() waitlist {
-	return waitlist{byStage: map[jobStage]*ticket{}, shares: map[owner]*share{}, silent: map[peer.ID]bool{}}
+	return waitlist{byJob: map[ticketKey]*ticket{}, shares: map[owner]*share{}, silent: map[peer.ID]bool{}}
 }
 
 // ordinary returns the tickets that precede those of preemptible scripts.
 func (l *waitlist) ordinary() []*ticket { return l.tickets[:len(l.tickets)-l.preemptible] }
-
-func (l *waitlist) shareOf(o owner) *share {
-	if l.shares[o] == nil {
-		l.shares[o] = &share{}
-	}
-	return l.shares[o]
-}
 
 func (l *waitlist) compare(a, b *ticket) int {
 	level := func(t *ticket) int {
@@ -121,49 +104,32 @@ func (l *waitlist) compare(a, b *ticket) int {
 	)
 }
 
-// rank orders the owners by the slots that they take, and then by their recent use.
-func (l *waitlist) rank(now time.Time, running []workItem, slots int) {
-	decay := math.Exp2(-float64(max(0, now.Sub(l.ranked))) / float64(usageHalfLife))
-	for _, s := range l.shares {
-		s.slots, s.used = 0, s.used*decay
+// dueTime returns the time by which an offer's ticket is ordered among those of its owner. Only for other tasks than
+// scripts is a priority a head start. They wait from now if a coordinator of an earlier release gives no time.
+func dueTime(now time.Time, t *protocol.Turn) time.Time {
+	switch {
+	case t.Script:
+		return t.Submitted
+	case t.Submitted.IsZero():
+		return now.Add(policyOffset(t))
 	}
-	for i := range running {
-		l.shareOf(ownerOf(&running[i].turn)).slots += running[i].cores(slots)
-	}
-	l.ranked = now
-	if l.holder != nil {
-		l.holder.share.slots = -1
-	}
+	return t.Submitted.Add(policyOffset(t))
+}
+
+// rankTickets brings the order of the waitlist up to date.
+func (w *Worker) rankTickets(now time.Time) {
+	l := &w.waitlist
+	moved := l.rankShares(now, w.holdings(), w.slots)
 	top := 0
-	if at := slices.IndexFunc(l.ordinary(), func(t *ticket) bool { return t.owner.scripts }); at >= 0 {
-		top = max(0, l.tickets[at].priority)
+	if l.scripts > 0 {
+		first := slices.IndexFunc(l.tickets, func(t *ticket) bool { return t.owner.scripts })
+		top = max(0, l.tickets[first].priority)
 	}
-	byUse := func(a, b *share) int { return cmp.Or(cmp.Compare(a.slots, b.slots), cmp.Compare(a.used, b.used)) }
-	all, moved := slices.SortedFunc(maps.Values(l.shares), byUse), top != l.top
-	for i, s := range all {
-		rank := i
-		if i > 0 && byUse(all[i-1], s) == 0 {
-			rank = all[i-1].rank
-		}
-		moved, s.rank = moved || s.tickets > 0 && s.rank != rank, rank
-	}
-	l.top = top
-	if moved {
+	if moved || top != l.top {
+		l.top = top
 		slices.SortStableFunc(l.tickets, l.compare)
 	}
 	l.wound()
-}
-
-// charge adds a task that has ended to its owner's use.
-func (l *waitlist) charge(o owner, slots int, took time.Duration) {
-	if len(l.tickets) > 0 {
-		l.shareOf(o).used += float64(slots) * took.Seconds()
-	}
-}
-
-// forgetIdle drops the owners that no longer affect the order.
-func (l *waitlist) forgetIdle() {
-	maps.DeleteFunc(l.shares, func(_ owner, s *share) bool { return s.tickets == 0 && s.slots == 0 && s.used < 1 })
 }
 
 // placeOf returns the index of a ticket, or the one that it would get, after those that equal it.
@@ -185,15 +151,18 @@ func (l *waitlist) add(t *ticket) bool {
 		if at == len(l.tickets) || last.lease != nil {
 			return false
 		}
-		l.remove(func(x *ticket) bool { return x == last })
+		l.drop(last)
 	}
 	l.tickets = slices.Insert(l.tickets, at, t)
 	l.count(t, 1)
 	if t.lease == nil {
-		l.byStage[t.of] = t
+		l.byJob[t.key()] = t
 	}
 	return true
 }
+
+// drop deletes one ticket.
+func (l *waitlist) drop(t *ticket) { l.remove(func(x *ticket) bool { return x == t }) }
 
 // remove deletes the matching tickets.
 func (l *waitlist) remove(match func(*ticket) bool) {
@@ -208,7 +177,7 @@ func (l *waitlist) remove(match func(*ticket) bool) {
 		if t == l.lead {
 			l.lead = nil
 		}
-		delete(l.byStage, t.of)
+		delete(l.byJob, t.key())
 		return true
 	})
 }
@@ -222,5 +191,7 @@ func (l *waitlist) count(t *ticket, n int) {
 		l.preemptible += n
 	case t.owner.scripts:
 		l.scripts += n
+	case t.builtin:
+		l.builtins += n
 	}
 }

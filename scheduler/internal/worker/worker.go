@@ -3,8 +3,8 @@
 // [Worker] is the only machine, apart from the [Health] of a replica. Its parts are:
 //
 //   - Bids, and the life of a task: worker.go, claims.go, span.go, yield.go, drain.go, decline.go, once.go and replica*.go.
-//   - The queue of small tasks: queue.go, fair_share.go, spare_slot.go and steal.go.
-//   - The waitlist of scripts and large tasks: waitlist*.go, forecast.go and memory.go.
+//   - The queue of small tasks: queue.go, queue_room.go, spare_slot.go and steal.go.
+//   - The waitlist of all tasks that find no room: waitlist*.go, shares.go, forecast.go and memory.go.
 //   - The seats of ranks: seats.go and seat_tickets.go.
 //   - Preemptible scripts: preempt*.go.
 //   - Slots for the calls of pools: call_slots.go and leases.go.
@@ -13,7 +13,6 @@
 package worker
 
 import (
-	"cmp"
 	"maps"
 	"math/rand/v2"
 	"slices"
@@ -33,18 +32,6 @@ const (
 	// BidTTL is how long a bid reserves room. It covers the coordinator's wait for other bids and
 	// the delivery of the award.
 	BidTTL = 2 * timing.BidWait
-	// leadTime is the worst-case delay, on a busy machine, until a free slot gets its next task. A
-	// worker queues that much work in advance. For a distant coordinator it adds leadTrips round
-	// trips: the receipt, offer, bid and award take half of one each, and a node is asked again
-	// only when half of its queue is done.
-	leadTime  = 100 * time.Millisecond
-	leadTrips = 4
-	// longTask is the run time from which a worker queues no tasks in advance. Such tasks are
-	// better left with the coordinator, where any idle node can get them. The lead time for a
-	// distant coordinator is added to it.
-	longTask = 500 * time.Millisecond
-	// maxAhead bounds the tasks that a worker queues in advance for each slot.
-	maxAhead = protocol.MaxOfferBatch
 	// maxReservations bounds the open bids.
 	maxReservations = 1024
 	// maxQueue bounds the queued tasks.
@@ -177,22 +164,16 @@ func (w *Worker) Offered(now time.Time, from peer.ID, o *protocol.Offer, missing
 		return []effect.Effect{effect.Send{To: from, Message: bid}}
 	}
 	if refusal == "" && len(w.reserved) < maxReservations {
-		ahead, start := w.ahead(now, &o.Turn)
-		room := max(Capacity(w.slots, o.Estimate, max(0, o.Wait-BidTTL))-ahead, w.fairShare(&o.Turn, d.cores))
-		bid.Tasks, bid.Ticket = w.admit(now, from, o, d, max(0, min(room/d.cores, o.Tasks)))
+		_, bid.Start = w.ahead(now, &o.Turn)
+		w.admit(now, from, o, d, bid)
 		if !o.Turn.Preemptible {
 			bid.Stops = w.preempt.quote(now, d, bid.Tasks)
 		}
-		smallBuiltin := len(o.Needs.Kinds) == 0 && !w.isLarge(d)
-		spare := smallBuiltin && w.hasSpareSlot() && len(w.reserved) == 0
-		bid.Start = start
 		if len(bid.Stops) > 0 && bid.Free.Cores < d.cores { // a coordinator of an earlier release reads only this
-			bid.Start = max(start, preemptAfter)
+			bid.Start = max(bid.Start, preemptAfter)
 		}
-		if bid.Tasks == 0 && spare {
-			bid.Tasks, bid.Start = 1, leadTime // so that an idle node is preferred
-		} else if bid.Tasks == 0 && bid.Ticket != nil {
-			bid.Start = max(start, timing.FullWait) // the coordinator need not ask sooner, because it will be woken
+		if bid.Tasks == 0 && bid.Ticket != nil {
+			bid.Start = max(bid.Start, timing.FullWait) // the coordinator need not ask sooner, because it will be woken
 		}
 	} else if refusal != "" {
 		w.waitlist.dropTickets(func(t *ticket) bool { return t.of.job == o.Job })
@@ -204,52 +185,6 @@ func (w *Worker) Offered(now time.Time, from peer.ID, o *protocol.Offer, missing
 		}
 	}
 	return []effect.Effect{effect.Send{To: from, Message: bid}}
-}
-
-// Capacity returns how many slots' worth of tasks may be running or queued on a node, given the
-// tasks' estimated length and the round-trip time to the coordinator. If the length is unknown, one
-// task may be queued, or two per slot if the coordinator is distant.
-func Capacity(slots int, estimate, trip time.Duration) int {
-	way := leadTrips * min(trip, timing.MaxTrip)
-	switch {
-	case estimate == 0 && trip > 0:
-		return 3 * slots
-	case estimate == 0:
-		return slots + 1
-	case estimate >= longTask+way:
-		return slots
-	}
-	return slots * (1 + min(int((leadTime+way+estimate-1)/estimate), maxAhead))
-}
-
-// ahead returns the work, in slots, that would be served before a new task, and how long it will
-// take.
-func (w *Worker) ahead(now time.Time, t *protocol.Turn) (cores int, start time.Duration) {
-	_, due := w.order.place(t)
-	mean := w.took.Mean()
-	var busy float64 // a time.Duration could overflow
-	for i := range w.running {
-		x := &w.running[i]
-		if x.givesWay() {
-			continue
-		}
-		tasks := 1 + len(x.then)
-		cores += tasks * x.cores(w.slots)
-		busy += float64(max(0, time.Duration(tasks)*cmp.Or(x.turn.Estimate, mean)-now.Sub(x.started))) * float64(x.cores(w.slots))
-	}
-	for i := range w.queue {
-		if x := &w.queue[i]; x.due <= due {
-			cores += x.cores(w.slots)
-			busy += float64(cmp.Or(x.turn.Estimate, mean)) * float64(x.cores(w.slots))
-		}
-	}
-	held := w.reserved.slots() + w.CallSlots()
-	cores += held
-	busy += float64(mean) * float64(held)
-	if cores < w.slots {
-		return cores, 0
-	}
-	return cores, time.Duration(min(busy/float64(w.slots), float64(protocol.MaxEstimate)))
 }
 
 // Free returns the slots and memory that running tasks and calls do not use.
@@ -408,7 +343,7 @@ func (w *Worker) Ended(now time.Time, job protocol.CID, k protocol.Key, took tim
 	var back returns
 	if at := slices.IndexFunc(w.running, func(x workItem) bool { return x.is(job, k) }); at >= 0 {
 		x := &w.running[at]
-		w.waitlist.charge(ownerOf(&x.turn), x.cores(w.slots), took)
+		w.charge(x, took)
 		givesBack := x.leaving || x.superseded && x.needs.Script // its claim would otherwise last for the grace
 		if givesBack && x.isClaimed() {
 			back.add(job, k)

@@ -27,13 +27,12 @@ func TestYieldFreesASlotOnce(t *testing.T) {
 func TestYieldedTaskDoesNotCompeteForSlots(t *testing.T) {
 	w := newSlotWorker(2)
 	award(noon, w, 1)
-	other := &protocol.Turn{Submitter: "other"}
-	if share := w.fairShare(other, 1); share != 1 {
-		t.Fatalf("beside a task in a slot, another submitter may queue %d tasks, want 1", share)
+	if cores := w.holdings()[owner{}].cores; cores != 1 {
+		t.Fatalf("a task in a slot counts as %d slots of its submitter's share, want 1", cores)
 	}
 	w.Yield(noon, "j", protocol.Key{Index: 0})
-	if share := w.fairShare(other, 1); share != 0 {
-		t.Errorf("beside a task without a slot, another submitter may queue %d tasks, want 0", share)
+	if cores := w.holdings()[owner{}].cores; cores != 0 {
+		t.Errorf("a task without a slot counts as %d slots of its submitter's share, want 0", cores)
 	}
 }
 

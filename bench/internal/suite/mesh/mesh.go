@@ -68,6 +68,8 @@ func scenarios(victims int) []scenario {
 			nodes: 50, minNodes: 2, measure: idle},
 		{name: "busy", about: "20 processes whose tasks saturate the CPUs for --busy: none may be declared dead",
 			nodes: 20, minNodes: 3, measure: busy},
+		{name: "queue", about: "3 busy processes and --jobs that wait: their cost, and the order in which they start",
+			nodes: 3, minNodes: 1, measure: queue},
 		{name: "churn", about: "50 processes for --churn: every 5 s one is killed and one started, while jobs run",
 			nodes: 50, minNodes: 5, measure: churn},
 		{name: "oneaddress", about: "24 processes behind one address join a node behind another address (namespaces)",
@@ -79,7 +81,7 @@ func scenarios(victims int) []scenario {
 
 // options holds the flags beyond the common ones.
 type options struct {
-	size, victims                                           int
+	size, victims, jobs                                     int
 	settle, pause, idle, busy, churn, overload, every, away time.Duration
 	net                                                     string
 }
@@ -109,6 +111,7 @@ func newSuite(checkNamespaces func() error) *suite.Suite {
 	s, o := suite.New("mesh", usage, 0, 1, suite.MaxSlowTrials), &options{}
 	s.Count(&o.size, "nodes", 0, 0, suite.Unlimited, "number of nodes (default: depends on the case)")
 	s.Count(&o.victims, "victims", 3, 1, 100, "nodes that detect kills, and nodes that it stops, one at a time")
+	s.Count(&o.jobs, "jobs", 2000, 100, 9000, "jobs that wait in the case queue")
 	s.Time(&o.settle, "settle", 10*time.Second, 0, "wait between startup and measurement")
 	s.Time(&o.pause, "pause", 7*time.Second, 0, "wait after injecting or healing a fault before querying the nodes")
 	s.Time(&o.idle, "idle", 30*time.Second, positive, "how long an idle mesh is measured")

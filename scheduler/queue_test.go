@@ -1,0 +1,130 @@
+package scheduler
+
+import (
+	"slices"
+	"testing"
+	"time"
+)
+
+// These tests concern the jobs in the queue that are no scripts. See batch_sim_test.go for scripts.
+
+// occupy fills every slot with a script, and returns those.
+func (b *batchSim) occupy(length time.Duration) *batchJob {
+	j := b.submit(batchJob{by: "owner", tasks: len(b.nodes) * b.nodes[0].Slots, length: length})
+	b.advance(time.Second)
+	return j
+}
+
+func (j *batchJob) busyTime() time.Duration { return time.Duration(len(j.starts)) * j.length }
+
+func TestJobsStartInTheOrderOfSubmission(t *testing.T) {
+	for seed := range uint64(3) {
+		b := newBatchSim(t, seed, 3, 1)
+		b.occupy(time.Minute)
+		var jobs []*batchJob
+		for range 100 {
+			jobs = append(jobs, b.submit(batchJob{commands: true, length: time.Second}))
+		}
+		b.finish(2 * time.Minute)
+		b.wantOrder(jobs...)
+		if took := jobs[99].starts[0].Sub(jobs[0].starts[0]); took > 35*time.Second {
+			t.Errorf("seed %d: 100 tasks of a second took %s to start in three slots", seed, took)
+		}
+	}
+}
+
+func TestJobIsNotBoundBehindALongTask(t *testing.T) {
+	b := newBatchSim(t, 1, 2, 1)
+	b.submit(batchJob{commands: true, on: "a", length: time.Hour})
+	b.submit(batchJob{commands: true, on: "b", length: time.Minute})
+	var jobs []*batchJob
+	for range 10 {
+		jobs = append(jobs, b.submit(batchJob{commands: true, length: time.Second}))
+	}
+	b.finish(2*time.Minute, jobs...)
+	b.wantOrder(jobs...)
+}
+
+func TestWaitingJobsRest(t *testing.T) {
+	b := newBatchSim(t, 1, 1, 1)
+	b.occupy(time.Hour)
+	var jobs []*batchJob
+	for range 500 {
+		jobs = append(jobs, b.submit(batchJob{commands: true, length: time.Hour}))
+	}
+	b.offers = 0
+	if b.advance(time.Minute); b.offers > 30*60 {
+		t.Errorf("500 waiting jobs made %d offers in a minute", b.offers)
+	}
+
+	b.advance(100 * time.Millisecond)
+	for i, j := range jobs {
+		if place := j.steward.State(b.now).Place; !j.steward.Resting() || place != i+1 {
+			t.Fatalf("job %d has the place %d, and rests: %v", i+1, place, j.steward.Resting())
+		}
+	}
+}
+
+func TestUrgentJobKeepsItsSlots(t *testing.T) {
+	b := newBatchSim(t, 1, 2, 1)
+	for range 100 {
+		b.submit(batchJob{commands: true, length: time.Second})
+	}
+	urgent := b.submit(batchJob{commands: true, priority: 100, tasks: 20, length: time.Second})
+	b.finish(14*time.Second, urgent)
+}
+
+func TestPriorityIsOnlyAHeadStart(t *testing.T) {
+	b := newBatchSim(t, 1, 1, 1)
+	b.submit(batchJob{commands: true, priority: 3, tasks: 1000, length: time.Second})
+	ordinary := b.submit(batchJob{commands: true, length: time.Second})
+	b.finish(time.Minute, ordinary)
+	if waited := ordinary.starts[0].Sub(ordinary.submitted); waited < 25*time.Second {
+		t.Errorf("a job has passed one with a head start of 30 s after %s", waited)
+	}
+}
+
+func TestJobsShareTheirTime(t *testing.T) {
+	for _, slots := range []int{1, 2, 8} {
+		b := newBatchSim(t, 1, 2, slots)
+		long := b.submit(batchJob{commands: true, by: "ann", tasks: 1000, length: 20 * time.Second})
+		b.advance(5 * time.Second)
+		short := b.submit(batchJob{commands: true, by: "bob", tasks: 5000, length: 3 * time.Second})
+		b.advance(10 * time.Minute)
+		if share := float64(short.busyTime()) / float64(long.busyTime()+short.busyTime()); share < 0.4 || share > 0.6 {
+			t.Errorf("with %d slots, the later submitter got %.2f of the mesh", slots, share)
+		}
+	}
+}
+
+// The long job must neither keep the mesh, nor take a slot after each short task.
+func TestShortTasksPassLongOnesOfTheirSubmitter(t *testing.T) {
+	for _, slots := range []int{1, 4} {
+		b := newBatchSim(t, 1, 2, slots)
+		b.submit(batchJob{commands: true, tasks: 1000, length: 10 * time.Minute})
+		b.advance(35 * time.Minute)
+		short := b.submit(batchJob{commands: true, tasks: 200, length: time.Second})
+		b.finish(30*time.Minute, short)
+	}
+}
+
+func TestResumedNodeServesAllJobsInOrder(t *testing.T) {
+	for seed := range uint64(5) {
+		b := newBatchSim(t, seed, 1, 2)
+		b.nodes[0].Paused = true
+		for i := range 24 {
+			b.submit(batchJob{commands: true, length: time.Hour, priority: i / 23})
+		}
+		b.advance(time.Minute)
+		b.nodes[0].Paused = false
+		for _, j := range b.open {
+			j.steward.SetNodes(b.now, b.nodes)
+		}
+		b.advance(10 * time.Second)
+
+		started := slices.DeleteFunc(slices.Clone(b.open), func(j *batchJob) bool { return len(j.starts) == 0 })
+		if !slices.Equal(started, []*batchJob{b.open[0], b.open[23]}) {
+			t.Errorf("seed %d: %d jobs have started, and not only the oldest and the urgent one", seed, len(started))
+		}
+	}
+}
