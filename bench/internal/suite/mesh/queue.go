@@ -17,7 +17,7 @@ import (
 const (
 	waitingCPU   = 5.0  // percent of a core per node
 	listWithin   = 1.0  // seconds
-	minSlotsBusy = 90.0 // percent
+	maxSlotsIdle = 10.0 // percent
 )
 
 const (
@@ -58,7 +58,8 @@ func queue(t *trial) {
 	began = time.Now()
 	order := t.awaitStarts(starts, watched)
 	busy := time.Duration(len(order)-max(first, t.nodes)) * queuedTask
-	t.Add("slots in use", "%", 100*busy.Seconds()/time.Since(began).Seconds()/float64(t.nodes)).AtLeast(minSlotsBusy)
+	inUse := busy.Seconds() / time.Since(began).Seconds() / float64(t.nodes)
+	t.Add("slots idle", "%", 100*(1-inUse)).AtMost(maxSlotsIdle)
 	t.Count("most jobs that passed an earlier one", mostOvertakers(order)).AtMost(float64(t.nodes))
 }
 
