@@ -31,6 +31,10 @@ func LargestOffer(nodes []Node, needs protocol.Needs) string {
 // NeedsOf returns what a node needs to run the tasks of a stage.
 func NeedsOf(m *protocol.Manifest, stage int) protocol.Needs { return member.NeedsOf(m, stage) }
 
+// SameStanding reports whether two views have the same nodes, apart from their loads and the speeds of their links.
+// A coordinator that is resting needs no such view before its next Tick.
+func SameStanding(a, b []Node) bool { return member.SameStanding(a, b) }
+
 // MemoryCeiling returns the most memory that another run of a stage's task could reserve on any of the nodes.
 func MemoryCeiling(m *protocol.Manifest, stage int, nodes []Node) int64 {
 	return member.MemoryCeiling(m, stage, nodes)

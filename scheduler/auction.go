@@ -170,6 +170,7 @@ func (a *auction) open(now time.Time, keys []protocol.Key, ask []Node, backupFor
 	o := &offer{keys: keys, backupFor: backupFor, bids: map[peer.ID]*protocol.Bid{}, closes: now.Add(timing.BidWait + trip)}
 	a.offers.add(id, o)
 	stage := keys[0].Stage
+	a.tickets.stage = stage
 	message := protocol.Offer{
 		Job: a.plan.Job, Reservation: id, Tasks: len(keys), Stage: stage,
 		Needs: NeedsOf(a.plan.Manifest, stage), Estimate: min(a.selector.roomUnit(stage), protocol.MaxEstimate), Turn: a.assigner.turnFor(keys[0]),
@@ -224,8 +225,7 @@ func (a *auction) closeOffers(now time.Time) []Effect {
 		}
 		for _, n := range o.asked {
 			if o.bids[n] == nil {
-				a.backoffs.refuse(n, "it did not respond", now.Add(10*idleWait))
-				a.tickets.forget(n)
+				a.noteSilence(now, n)
 				a.history.note(now, protocol.Event{Kind: protocol.EventSilent, Tasks: o.keys, Peer: n})
 			}
 		}

@@ -29,6 +29,10 @@ func (a *auction) noteBid(now time.Time, from peer.ID, b *protocol.Bid) []Effect
 		if b.Tasks > 0 { // the offer has closed, so release the bidder's reservation
 			return []Effect{Send{To: from, Message: &protocol.Award{Job: a.plan.Job, Reservation: b.Reservation}}}
 		}
+		if b.Ticket != nil && a.backoffs.refused[from] != "" && !a.offers.awaited()[from] { // the node was only slow
+			a.backoffs.forgetRefusal(from)
+			a.noteTicket(now, from, b)
+		}
 		return nil
 	}
 	o.bids[from] = b

@@ -26,7 +26,8 @@ type batchSim struct {
 	jobs    map[protocol.CID]*batchJob
 	open    []*batchJob // in the order of submission
 	loss    float64
-	mute    peer.ID // a coordinator that neither sends nor receives
+	delay   time.Duration // of every message, beyond a millisecond or two
+	mute    peer.ID       // a coordinator that neither sends nor receives
 	offers  int
 
 	hosts    map[peer.ID]*batchHost
@@ -140,7 +141,7 @@ func (b *batchSim) perform(on peer.ID, effects []Effect) {
 		switch e := e.(type) {
 		case Send:
 			if b.rng.Float64() >= b.loss && b.connected(on, e.To) {
-				b.later(e.To, time.Millisecond+b.upTo(time.Millisecond), func() { b.deliver(on, e.To, e.Message) })
+				b.later(e.To, b.delay+time.Millisecond+b.upTo(time.Millisecond), func() { b.deliver(on, e.To, e.Message) })
 			}
 		case Start:
 			b.begin(on, e)
@@ -417,5 +418,6 @@ func (b *batchSim) utilization(jobs []*batchJob) float64 {
 
 // needsTick omits most periodic ticks of a resting coordinator, as a node does.
 func needsTick(s *Steward, now time.Time) bool {
-	return !s.Resting() || now.Sub(now.Truncate(RestEvery)) < 100*time.Millisecond
+	isSweep := now.Sub(now.Truncate(RestEvery)) < 100*time.Millisecond
+	return !s.Resting() || isSweep && !now.Before(s.RestsUntil())
 }

@@ -18,6 +18,8 @@ const (
 	awardGrace = time.Second
 	// idleWait is the minimum delay before a node that was full or refused is asked again.
 	idleWait = 50 * time.Millisecond
+	// silenceWait is the same for a node that has not answered.
+	silenceWait = 10 * idleWait
 	// settleEvery is the interval between attempts to replicate the result.
 	settleEvery = 2 * time.Second
 	// maxOffers bounds the open offers for one job.
@@ -65,6 +67,7 @@ type Steward struct {
 
 	waiting       wait      // why the last tick found no task that can run
 	waits         bool      // see noteRest
+	restsUntil    time.Time // see RestsUntil
 	dormant       bool      // see noteDormancy
 	wakesUntil    time.Time // see wakeWait
 	settled       time.Time // when the result was last replicated
@@ -131,6 +134,7 @@ func (s *Steward) Waiting() string { return s.waiting.text }
 // restarted lose their claims.
 func (s *Steward) SetNodes(now time.Time, nodes []Node) []Effect {
 	change := s.cluster.update(now, nodes)
+	s.restsUntil = time.Time{}
 	s.role.setCoordinators(now, s.cluster.coordinators())
 	if change.joined {
 		s.retries.nodeJoined()

@@ -65,6 +65,19 @@ func TestWaitingJobsRest(t *testing.T) {
 	}
 }
 
+func TestSlowNodeIsNotSwamped(t *testing.T) {
+	b := newBatchSim(t, 1, 1, 1)
+	b.occupy(time.Hour)
+	for range 500 {
+		b.submit(batchJob{commands: true, length: time.Hour})
+	}
+	b.offers = 0
+	b.delay = time.Second
+	if b.advance(time.Minute); b.offers > 30*60 {
+		t.Errorf("500 waiting jobs made %d offers in a minute", b.offers)
+	}
+}
+
 func TestUrgentJobKeepsItsSlots(t *testing.T) {
 	b := newBatchSim(t, 1, 2, 1)
 	for range 100 {

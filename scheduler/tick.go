@@ -148,6 +148,15 @@ func (s *Steward) Resting() bool {
 	return s.waits && s.claims.empty() && !s.placer.backlog().awaitsBids
 }
 
+// RestsUntil returns the time before which a resting coordinator needs no periodic Tick at all, because the job has a
+// ticket on every node that could run it. Otherwise, and after SetNodes, it returns the zero time.
+func (s *Steward) RestsUntil() time.Time {
+	if !s.Resting() || !s.role.acting {
+		return time.Time{}
+	}
+	return s.restsUntil
+}
+
 // noteRest records whether a Tick has left nothing to do until an event arrives.
 func (s *Steward) noteRest(now time.Time) {
 	if s.auction.active.IsZero() || !s.claims.empty() {
@@ -157,8 +166,14 @@ func (s *Steward) noteRest(now time.Time) {
 	mayRest := s.plan.traits.Scripts || s.auction.hasWaited(now) // short tasks leave gaps between their claims
 	blocked := s.role.inCharge(now) && (s.waiting.text != "" || s.placer.backlog().hasTickets)
 	s.waits = isOpen && mayRest && (!s.role.acting || blocked)
-	if s.Resting() { // without heartbeats, these would be outdated when a task is awarded
-		s.claims.forgetHeartbeats()
+	s.restsUntil = time.Time{}
+	if !s.Resting() {
+		return
+	}
+
+	s.claims.forgetHeartbeats() // without heartbeats, these would be outdated when a task is awarded
+	if s.waiting.text == "" && !s.plan.traits.Standing {
+		s.restsUntil = s.auction.nextRenewal(now)
 	}
 }
 

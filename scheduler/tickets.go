@@ -19,10 +19,14 @@ import (
 // The time doubles with each move. Promises are estimates, so the job could otherwise move forever.
 const minHold = 5 * time.Second
 
+// maxRest bounds the time between two ticks of a job that has all its tickets, and so the delay of its deadline.
+const maxRest = 15 * time.Second
+
 // tickets is a coordinator's view of its job's places on the waitlists of workers. A job that waits has one ticket
 // on every node that could run it. A large task holds room on only one of those.
 type tickets struct {
 	at      map[peer.ID]issued
+	stage   int       // of the tasks that were last offered
 	ready   int       // the tasks that wait, up to the number of nodes
 	holders []peer.ID // the nodes that hold room for them, one for each at most
 	moves   int
@@ -125,6 +129,30 @@ func (a *auction) noteTicket(now time.Time, from peer.ID, b *protocol.Bid) {
 	for _, id := range a.tickets.note(from, t) {
 		a.backoffs.end(id)
 	}
+}
+
+// nextRenewal returns when the next of the job's tickets is due, or the zero time if some node has yet to issue one.
+func (a *auction) nextRenewal(now time.Time) time.Time {
+	if len(a.tickets.at) == 0 {
+		return time.Time{}
+	}
+	next := now.Add(maxRest)
+	for _, n := range a.cluster.capable(a.tickets.stage) {
+		if _, hasTicket := a.tickets.at[n.ID]; !hasTicket {
+			return time.Time{}
+		}
+		if due := a.backoffs.askAfter[n.ID]; due.Before(next) {
+			next = due
+		}
+	}
+	return next
+}
+
+// noteSilence records that a node has not answered an offer in time. If that was to renew a ticket, the next is not
+// sent sooner, or a long queue would swamp a node that is merely slow.
+func (a *auction) noteSilence(now time.Time, node peer.ID) {
+	a.backoffs.refuse(node, "it did not respond", now.Add(max(silenceWait, min(a.tickets.at[node].Renew, maxRest))))
+	a.tickets.forget(node)
 }
 
 // awaitsStationary reports whether a portable node should leave the job's scripts to a stationary one that has

@@ -28,8 +28,6 @@ const (
 	refreshEvery = time.Second
 	// locateEvery is how often an acting coordinator looks up the holders of its job's inputs.
 	locateEvery = 10 * time.Second
-	// restingFactor stretches the intervals of lookups and digests for a queued script.
-	restingFactor = 6
 	// suspendedAfter is the gap between two steps that shows that the machine was suspended. By then,
 	// other nodes have closed their connections. A shorter gap means that the node is merely busy.
 	suspendedAfter = 5 * time.Second
@@ -214,14 +212,8 @@ func (l *loop) tick(now time.Time) {
 	active := len(l.open.byID) > 0
 	var unlocated []*job
 	for j := range l.open.due(now) {
-		l.tickJob(now, j)
-		slower := time.Duration(1)
-		if j.coordinator.Resting() {
-			slower = restingFactor
-		}
-		if j.coordinator.Dormant() {
-			slower = dormantFactor
-		}
+		l.tickIfDue(now, j)
+		slower := l.open.slowness(j)
 		if now.Sub(j.announced) >= slower*protocol.DigestEvery {
 			j.announced = now
 			l.announce(j)
@@ -247,6 +239,17 @@ func (l *loop) tick(now time.Time) {
 	}
 	l.dispatcher.acks.flush(now, l.send)
 	l.flushInbox(now)
+}
+
+// tickIfDue is tickJob for the periodic ticks.
+func (l *loop) tickIfDue(now time.Time, j *job) {
+	if now.Before(j.coordinator.RestsUntil()) {
+		return
+	}
+	if j.coordinator.Resting() && j.coordinator.Acting() {
+		l.reassign(now, j)
+	}
+	l.tickJob(now, j)
 }
 
 // tickJob lets a job's coordinator act.
@@ -327,13 +330,17 @@ func (l *loop) locateSplits(began time.Time, j *job) {
 	})
 }
 
-// refresh tells the coordinator of each open job which nodes are alive and how loaded they are.
+// refresh tells the coordinator of each open job which nodes are alive and how loaded they are. A job that rests
+// learns of new loads only before its ticks.
 func (l *loop) refresh(now time.Time) {
-	l.members.refresh(now, l.loans.current(now))
+	jobs := l.open.active
+	if l.members.refresh(now, l.loans.current(now)) {
+		jobs = l.open.all
+	}
 	if len(l.open.byID) > 0 {
 		l.Cluster.DiscoverLater(l.members.nodes)
 	}
-	for j := range l.open.all() {
+	for j := range jobs() {
 		l.reassign(now, j)
 	}
 }

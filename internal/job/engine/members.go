@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"maps"
 	"slices"
 	"time"
 
@@ -20,15 +21,22 @@ type memberView struct {
 	missing   []scheduler.Node            // the same, with those whose capabilities are unknown, and without those that have drained
 	remote    map[string][]scheduler.Node // of other regions whose jobs have tasks here
 	refreshed time.Time
+	wasRemote map[string][]scheduler.Node // remote as of that time
 }
 
-// refresh takes a new snapshot, which includes the borrowed workers.
-func (v *memberView) refresh(now time.Time, borrowed []scheduler.Node) {
+// refresh takes a new snapshot, which includes the borrowed workers. It reports whether more than loads have changed.
+func (v *memberView) refresh(now time.Time, borrowed []scheduler.Node) (changed bool) {
+	was := *v
 	v.refreshed = now
 	v.nodes = append(v.Cluster.Nodes(), borrowed...)
 	v.absent = v.Cluster.Absent()
 	v.missing = v.Cluster.Missing()
 	v.refreshRemote()
+	v.wasRemote = v.remote
+
+	same := scheduler.SameStanding
+	return !same(was.nodes, v.nodes) || !same(was.absent, v.absent) || !same(was.missing, v.missing) ||
+		!maps.EqualFunc(was.wasRemote, v.remote, same)
 }
 
 // refreshRemote updates the members of the other regions whose jobs have tasks here.

@@ -8,9 +8,6 @@ import (
 	"github.com/meshnode/meshnode/protocol"
 )
 
-// dormantFactor stretches the intervals of digests for a job that waits for a distant start time.
-const dormantFactor = 60
-
 // needsTicks reports whether any open job is awake, or has a task on this node.
 func (l *loop) needsTicks() bool {
 	for _, j := range l.open.byID {

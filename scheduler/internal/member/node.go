@@ -4,6 +4,7 @@ package member
 
 import (
 	"fmt"
+	"reflect"
 	"slices"
 	"strings"
 	"time"
@@ -53,6 +54,16 @@ type Node struct {
 	Rate float64
 	// Capacity is the size of the node's store, or 0 if the node is not known to keep segments.
 	Capacity int64
+}
+
+// SameStanding reports whether two views have the same nodes, apart from their loads and the speeds of their links.
+func SameStanding(a, b []Node) bool {
+	return slices.EqualFunc(a, b, func(x, y Node) bool {
+		x.Load = y.Load
+		x.Trip = y.Trip
+		x.Rate = y.Rate
+		return reflect.DeepEqual(x, y)
+	})
 }
 
 // Find returns the node with the given ID, or the zero Node.
