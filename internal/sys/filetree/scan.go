@@ -43,6 +43,7 @@ const (
 	Keep    Verdict = iota // list it, and enter it if it is a directory
 	Descend                // only enter it
 	Skip                   // do neither
+	Stop                   // do neither, and end the scan
 )
 
 // IsAbsent reports whether an error means that a name does not exist.
@@ -52,9 +53,14 @@ func IsAbsent(err error) bool {
 
 // Stat describes one name. If that is a link, it describes the link.
 func Stat(root *os.Root, name string) (Entry, error) {
+	e, _, err := stat(root, name)
+	return e, err
+}
+
+func stat(root *os.Root, name string) (Entry, fs.FileInfo, error) {
 	info, err := root.Lstat(name)
 	if err != nil {
-		return Entry{}, err
+		return Entry{}, nil, err
 	}
 	e := Entry{Name: name, Mode: info.Mode(), ModTime: info.ModTime(), Stamp: StampOf(info)}
 	switch e.Mode.Type() {
@@ -66,7 +72,7 @@ func Stat(root *os.Root, name string) (Entry, error) {
 			err = &fs.PathError{Op: "readlink", Path: name, Err: fs.ErrNotExist}
 		}
 	}
-	return e, err
+	return e, info, err
 }
 
 // Scan lists name and its descendants as far as filter keeps them, with the entries of each directory in
@@ -75,6 +81,11 @@ func Stat(root *os.Root, name string) (Entry, error) {
 // Scan goes on after an entry that it cannot read, and returns the others with the first such error. If there
 // are more than limit, it returns the first ones with ErrTooMany.
 func Scan(root *os.Root, name string, limit int, filter func(Entry) Verdict) (Listing, error) {
+	return ScanInfo(root, name, limit, func(e Entry, _ fs.FileInfo) Verdict { return filter(e) })
+}
+
+// ScanInfo is like Scan, but also gives the filter what Lstat has returned for an entry.
+func ScanInfo(root *os.Root, name string, limit int, filter func(Entry, fs.FileInfo) Verdict) (Listing, error) {
 	s := &scanner{limit: limit, filter: filter}
 	s.visit(root, name, name)
 	if s.full {
@@ -85,23 +96,27 @@ func Scan(root *os.Root, name string, limit int, filter func(Entry) Verdict) (Li
 
 type scanner struct {
 	limit  int
-	filter func(Entry) Verdict
+	filter func(Entry, fs.FileInfo) Verdict
 
 	listing Listing
 	full    bool
+	stopped bool
 	err     error
 }
 
 // visit scans the entry base of parent, whose name in the listing is name.
 func (s *scanner) visit(parent *os.Root, base, name string) {
-	e, err := Stat(parent, base)
+	e, info, err := stat(parent, base)
 	if err != nil {
 		s.fail(name, err)
 		return
 	}
 	e.Name = name
 
-	switch s.filter(e) {
+	switch s.filter(e, info) {
+	case Stop:
+		s.stopped = true
+		return
 	case Skip:
 		return
 	case Keep:
@@ -128,24 +143,31 @@ func (s *scanner) enter(parent *os.Root, base string, e Entry) error {
 	}
 	defer dir.Close()
 
-	names, err := readNames(dir, e.Stamp)
+	names, err := readNames(dir, func(opened Stamp) bool { return opened.SameFile(e.Stamp) || isAt(parent, base, opened) })
 	slices.Sort(names)
-	for i := 0; i < len(names) && !s.full; i++ {
+	for i := 0; i < len(names) && !s.full && !s.stopped; i++ {
 		s.visit(dir, names[i], path.Join(e.Name, names[i]))
 	}
 	return err
 }
 
-// readNames returns the names in dir. It returns none unless dir is the directory with the given stamp, which
-// a link may have replaced.
-func readNames(dir *os.Root, want Stamp) ([]string, error) {
+// isAt reports whether the entry base of parent is now the file with a stamp. Opening a directory changes its stamp
+// if that mounts a file system there, as autofs and NFS do.
+func isAt(parent *os.Root, base string, stamp Stamp) bool {
+	e, err := Stat(parent, base)
+	return err == nil && e.Stamp.SameFile(stamp)
+}
+
+// readNames returns the names in dir. It returns none unless dir is the wanted directory, which a link may have
+// replaced.
+func readNames(dir *os.Root, isWanted func(Stamp) bool) ([]string, error) {
 	f, err := dir.Open(".")
 	if err != nil {
 		return nil, err
 	}
 	defer f.Close()
 	info, err := f.Stat()
-	if err != nil || !StampOf(info).SameFile(want) {
+	if err != nil || !isWanted(StampOf(info)) {
 		return nil, err
 	}
 	return f.Readdirnames(-1)
