@@ -5,7 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"go/parser"
+	"go/scanner"
 	"go/token"
 	"os"
 	"os/exec"
@@ -75,14 +75,28 @@ func readSource(source string) ([]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("compiling a Go program: %w", err)
 	}
-	file, err := parser.ParseFile(token.NewFileSet(), source, text, parser.PackageClauseOnly)
+	name, err := packageName(source, text)
 	if err != nil {
 		return nil, fmt.Errorf("compiling %s: %w", source, err)
 	}
-	if file.Name.Name != "main" {
-		return nil, fmt.Errorf("compiling %s: it is package %s; a program is package main with a func main", source, file.Name.Name)
+	if name != "main" {
+		return nil, fmt.Errorf("compiling %s: it is package %s; a program is package main with a func main", source, name)
 	}
 	return text, nil
+}
+
+// packageName returns the name in a source's package clause. The compiler reports all other mistakes, so the
+// program need not link go/parser.
+func packageName(source string, text []byte) (string, error) {
+	file := token.NewFileSet().AddFile(source, -1, len(text))
+	var s scanner.Scanner
+	s.Init(file, text, nil, 0)
+	start, keyword, _ := s.Scan()
+	_, kind, name := s.Scan()
+	if keyword != token.PACKAGE || kind != token.IDENT {
+		return "", fmt.Errorf("%s: expected 'package' and a name", file.Position(start))
+	}
+	return name, nil
 }
 
 // buildEnv returns the environment without the settings that would affect the module. It sets
