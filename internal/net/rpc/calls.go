@@ -35,47 +35,40 @@ const (
 // would reach the wrong handler.
 func Handle[Q protocol.Question, A protocol.Answer](w *Wire, c protocol.Call[Q, A], f func(ctx context.Context, from peer.ID, q *Q) (*A, error)) {
 	for number, other := range w.handlers {
-		if number == c.Number || other.name() == c.Name {
+		if number == c.Number || other.name == c.Name {
 			panic(fmt.Sprintf("the calls %s and %s have the numbers %d and %d: each needs a name and a number of its own",
-				other.name(), c.Name, number, c.Number))
+				other.name, c.Name, number, c.Number))
 		}
 	}
-	w.handlers[c.Number] = &handler[Q, A]{w, c, f}
-}
-
-// callHandler is a handler with its type parameters erased.
-type callHandler interface {
-	name() string
-	// open decodes a request and returns the function that answers it.
-	open(question []byte) (func(ctx context.Context, from peer.ID) (answer any), error)
-}
-
-// handler implements callHandler for one call.
-type handler[Q protocol.Question, A protocol.Answer] struct {
-	w    *Wire
-	call protocol.Call[Q, A]
-	f    func(ctx context.Context, from peer.ID, q *Q) (*A, error)
-}
-
-func (h *handler[Q, A]) name() string { return h.call.Name }
-
-func (h *handler[Q, A]) open(question []byte) (func(context.Context, peer.ID) any, error) {
-	q, err := h.call.DecodeQuestion(question)
-	return func(ctx context.Context, from peer.ID) any { return h.answer(ctx, from, q) }, err
-}
-
-func (h *handler[Q, A]) answer(ctx context.Context, from peer.ID, q *Q) *A {
-	by := h.w.cfg.About()
-	a, err := h.f(ctx, from, q)
-	if a == nil {
-		a = new(A)
+	decode := func(question []byte) (any, error) { return c.DecodeQuestion(question) }
+	serve := func(ctx context.Context, from peer.ID, q any) (any, *protocol.Answerer, error) {
+		a, err := f(ctx, from, q.(*Q))
+		if a == nil {
+			a = new(A)
+		}
+		return a, protocol.By(a), err
 	}
-	by.Full = protocol.By(a).Full || errors.Is(err, disk.ErrFull)
+	w.handlers[c.Number] = &handler{name: c.Name, decode: decode, serve: serve}
+}
+
+// handler serves one call. It has no type parameters, because the compiler would copy its code for every call.
+type handler struct {
+	name   string
+	decode func(question []byte) (q any, err error)
+	// serve returns a pointer to the answer, which is never nil, and the answer's header.
+	serve func(ctx context.Context, from peer.ID, q any) (answer any, header *protocol.Answerer, err error)
+}
+
+// answer runs a handler, and fills in the header of its answer.
+func (w *Wire) answer(ctx context.Context, h *handler, from peer.ID, q any) any {
+	by := w.cfg.About()
+	a, header, err := h.serve(ctx, from, q)
+	by.Full = header.Full || errors.Is(err, disk.ErrFull)
 	if err != nil {
-		h.w.cfg.Refused(CauseOf(err))
+		w.cfg.Refused(CauseOf(err))
 		by.Error = protocol.Cut(err.Error(), protocol.MaxText)
 	}
-	*protocol.By(a) = by
+	*header = by
 	return a
 }
 
@@ -89,12 +82,12 @@ func Ask[Q protocol.Question, A protocol.Answer](ctx context.Context, w *Wire, t
 	ctx, cancel := context.WithTimeout(ctx, wait+roundTripsPerCall*w.cfg.RoundTrip(to))
 	defer cancel()
 	if to == w.cfg.Host.ID() {
-		h, answers := w.handlers[c.Number].(*handler[Q, A])
-		if !answers {
+		h := w.handlers[c.Number]
+		if h == nil || h.name != c.Name {
 			return nil, fmt.Errorf("this node does not answer %s", c.Name)
 		}
 		defer w.onStall(cancel)()
-		return checkAnswer(h.answer(ctx, to, q))
+		return checkAnswer(w.answer(ctx, h, to, q).(*A))
 	}
 	frame, err := w.roundTrip(ctx, to, c.Name, c.EncodeQuestion(q))
 	if err != nil {
@@ -236,8 +229,9 @@ func (w *Wire) open(frame []byte) (name string, answer func(context.Context, pee
 	if h == nil {
 		return "", nil, fmt.Errorf("%w: this node does not support call %d; it may run an earlier release", protocol.ErrBounds, number)
 	}
-	answer, err = h.open(question)
-	return h.name(), answer, err
+	q, err := h.decode(question)
+	answer = func(ctx context.Context, from peer.ID) any { return w.answer(ctx, h, from, q) }
+	return h.name, answer, err
 }
 
 func (w *Wire) refuse(s network.Stream, why string) {

@@ -110,9 +110,9 @@ func (c Config) withDefaults() Config {
 // Wire is a node's end of all message and call streams.
 type Wire struct {
 	cfg            Config
-	sent, received Tally               // messages and calls, by kind
-	calls          chan struct{}       // a semaphore for the calls being served
-	handlers       map[int]callHandler // by call number; read-only after Start
+	sent, received Tally            // messages and calls, by kind
+	calls          chan struct{}    // a semaphore for the calls being served
+	handlers       map[int]*handler // by call number; read-only after Start
 	streams        map[libp2p.ID]network.StreamHandler
 	stall          time.Duration   // stallTimeout
 	group          *lifetime.Group // stopped by Close; the parent of all streams, dials and handlers
@@ -125,7 +125,7 @@ type Wire struct {
 // New returns a Wire that accepts nothing from peers until Start.
 func New(cfg Config) *Wire {
 	w := &Wire{
-		cfg: cfg.withDefaults(), calls: make(chan struct{}, maxCalls), handlers: map[int]callHandler{},
+		cfg: cfg.withDefaults(), calls: make(chan struct{}, maxCalls), handlers: map[int]*handler{},
 		outboxes: map[peer.ID]chan []byte{}, inbound: map[peer.ID]int{}, stall: stallTimeout, group: lifetime.NewGroup(),
 	}
 	w.streams = map[libp2p.ID]network.StreamHandler{

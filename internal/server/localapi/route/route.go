@@ -21,7 +21,7 @@ const (
 
 // Route is the part of a route that does not depend on its types. It also does most of the work, since
 // each package that uses a typed route compiles that type's methods again. For the same reason, the
-// typed routes do not embed it.
+// typed routes do not embed it, and its methods with function literals are not inlined into theirs.
 type Route struct {
 	Pattern string // the method and the path, as for http.ServeMux
 	options option
@@ -148,6 +148,8 @@ func reply(w http.ResponseWriter, r *http.Request, answer any, err error) {
 }
 
 // call sends the request q, and decodes the response into answer.
+//
+//go:noinline
 func (r Route) call(ctx context.Context, conn Conn, q, answer any) error {
 	return r.exchange(ctx, conn, q, func(resp *http.Response) error {
 		b, err := io.ReadAll(io.LimitReader(resp.Body, maxReply))

@@ -77,6 +77,8 @@ func (r Route) serveFeed(w http.ResponseWriter, req *http.Request, work func(rep
 }
 
 // follow sends the request q, passes the JSON of every report to each, and decodes the result.
+//
+//go:noinline
 func (r Route) follow(ctx context.Context, conn Conn, q, result any, each func(report []byte) error) error {
 	return r.exchange(ctx, conn, q, func(resp *http.Response) error {
 		lines := bufio.NewScanner(resp.Body)
