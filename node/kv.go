@@ -5,11 +5,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/base/sorting"
 	"github.com/meshnode/meshnode/internal/data/register"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -158,7 +158,7 @@ func (kv *KV) List(ctx context.Context, prefix string) ([]Value, error) {
 			out = append(out, valueOf(e))
 		}
 	}
-	slices.SortFunc(out, func(a, b Value) int { return strings.Compare(a.Key, b.Key) })
+	sorting.By(out, func(a, b Value) int { return strings.Compare(a.Key, b.Key) })
 	return out, nil
 }
 

@@ -6,6 +6,7 @@ import (
 	"sort"
 	"time"
 
+	"github.com/meshnode/meshnode/internal/base/sorting"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/scheduler/internal/lists"
 )
@@ -67,7 +68,7 @@ func (p *Plan) endedRuns(before int) []pastRun {
 			out = append(out, pastRun{k.Index, true})
 		}
 	}
-	slices.SortFunc(out, func(a, b pastRun) int { return cmp.Compare(a.index, b.index) })
+	sorting.By(out, func(a, b pastRun) int { return cmp.Compare(a.index, b.index) })
 	return out
 }
 

@@ -7,7 +7,11 @@
 // The package keeps no state, and is safe for concurrent use.
 package sorting
 
-import "sort"
+import (
+	"iter"
+	"slices"
+	"sort"
+)
 
 // By is like [slices.SortFunc].
 func By[S ~[]E, E any](list S, compare func(a, b E) int) {
@@ -17,4 +21,18 @@ func By[S ~[]E, E any](list S, compare func(a, b E) int) {
 // StableBy is like [slices.SortStableFunc].
 func StableBy[S ~[]E, E any](list S, compare func(a, b E) int) {
 	sort.SliceStable(list, func(i, j int) bool { return compare(list[i], list[j]) < 0 })
+}
+
+// Collect is like [slices.SortedFunc].
+func Collect[E any](values iter.Seq[E], compare func(a, b E) int) []E {
+	list := slices.Collect(values)
+	By(list, compare)
+	return list
+}
+
+// CollectStable is like [slices.SortedStableFunc].
+func CollectStable[E any](values iter.Seq[E], compare func(a, b E) int) []E {
+	list := slices.Collect(values)
+	StableBy(list, compare)
+	return list
 }

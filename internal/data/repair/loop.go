@@ -20,6 +20,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/internal/base/lifetime"
+	"github.com/meshnode/meshnode/internal/base/sorting"
 	"github.com/meshnode/meshnode/internal/data/replica"
 	"github.com/meshnode/meshnode/internal/net/cluster"
 	"github.com/meshnode/meshnode/internal/net/mesh/view"
@@ -260,7 +261,7 @@ func (l *Loop) round(ctx context.Context, keys []string) {
 			}
 		}
 	})
-	slices.SortStableFunc(placements, func(a, b scheduler.RepairPlacement) int { return cmp.Compare(a.Have, b.Have) })
+	sorting.StableBy(placements, func(a, b scheduler.RepairPlacement) int { return cmp.Compare(a.Have, b.Have) })
 	for _, p := range placements {
 		l.place(ctx, p)
 	}

@@ -16,6 +16,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/meshnode/meshnode/internal/base/sorting"
 	"github.com/meshnode/meshnode/internal/exec/sandbox/overlay"
 	"github.com/meshnode/meshnode/internal/exec/sandbox/rootfs"
 )
@@ -179,7 +180,7 @@ func mountRoot(g *rootfs.Grafter) error {
 	if root := g.Layout.Root; root != nil {
 		g.Own = []string{"/"}
 		layer := &overlay.Layer{Dir: filepath.Join(g.Layout.Staging, "layer")}
-		mounts := slices.SortedFunc(slices.Values(root.Mounts(false)), rootfs.ByTarget)
+		mounts := sorting.Collect(slices.Values(root.Mounts(false)), rootfs.ByTarget)
 		_, err := root.NewView(g.Root, g.Layout.Staging, layer, mounts, true)
 		return err
 	}

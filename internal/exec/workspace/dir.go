@@ -9,11 +9,11 @@ import (
 	"os"
 	"path"
 	"path/filepath"
-	"slices"
 	"strings"
 	"syscall"
 	"time"
 
+	"github.com/meshnode/meshnode/internal/base/sorting"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 	"github.com/meshnode/meshnode/internal/sys/filetree"
 )
@@ -178,7 +178,7 @@ func (d *Dir) Seal() error {
 			changes = append(changes, filetree.Change{Old: &old, New: &sealed})
 		}
 	}
-	slices.SortFunc(changes, func(a, b filetree.Change) int { return cmp.Compare(a.New.Name, b.New.Name) })
+	sorting.By(changes, func(a, b filetree.Change) int { return cmp.Compare(a.New.Name, b.New.Name) })
 	if err := d.apply(changes, nil); err != nil {
 		return err
 	}

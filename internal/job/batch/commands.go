@@ -14,6 +14,7 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/cause"
+	"github.com/meshnode/meshnode/internal/base/sorting"
 	"github.com/meshnode/meshnode/internal/data/replica"
 	"github.com/meshnode/meshnode/internal/exec/image"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
@@ -78,7 +79,7 @@ func (s *Service) stoppedRuns(ctx context.Context, j *job) []protocol.TaskRun {
 		return nil
 	}
 	runs := s.Jobs.StoppedRuns(ctx, j.state)
-	slices.SortFunc(runs, func(a, b protocol.TaskRun) int { return cmp.Compare(a.Took, b.Took) })
+	sorting.By(runs, func(a, b protocol.TaskRun) int { return cmp.Compare(a.Took, b.Took) })
 	return runs
 }
 

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"syscall"
 
+	"github.com/meshnode/meshnode/internal/base/sorting"
 	"github.com/meshnode/meshnode/internal/data/fileset"
 	"github.com/meshnode/meshnode/internal/exec/command"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
@@ -82,7 +83,7 @@ func (l listing) sameState(o listing) bool {
 }
 
 func (l listing) sort() {
-	slices.SortFunc(l, func(a, b entry) int { return cmp.Compare(a.Name, b.Name) })
+	sorting.By(l, func(a, b entry) int { return cmp.Compare(a.Name, b.Name) })
 }
 
 func (l listing) size() (n int64) {

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/meshnode/meshnode/internal/base/sorting"
 	"github.com/meshnode/meshnode/internal/data/fileset"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 	"github.com/meshnode/meshnode/internal/ipld/dag"
@@ -18,7 +19,7 @@ type tree map[string]fileset.Entry
 
 // sorted returns the entries, with each directory before its own.
 func (t tree) sorted() []fileset.Entry {
-	return slices.SortedFunc(maps.Values(t), func(a, b fileset.Entry) int { return cmp.Compare(a.Name, b.Name) })
+	return sorting.Collect(maps.Values(t), func(a, b fileset.Entry) int { return cmp.Compare(a.Name, b.Name) })
 }
 
 func (t tree) extract(ctx context.Context, get dag.Getter, create shellcmd.CreateFunc) error {

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/base/sorting"
 	"github.com/meshnode/meshnode/internal/job/ledger"
 	"github.com/meshnode/meshnode/internal/net/cluster"
 	"github.com/meshnode/meshnode/internal/net/rpc"
@@ -165,6 +166,6 @@ func withSuccesses(runs []protocol.TaskRun, others [][]protocol.TaskRun) []proto
 			delete(failures, r.Task)
 		}
 	}
-	slices.SortStableFunc(out, func(a, b protocol.TaskRun) int { return a.Task.Compare(b.Task) })
+	sorting.StableBy(out, func(a, b protocol.TaskRun) int { return a.Task.Compare(b.Task) })
 	return out
 }

@@ -26,6 +26,7 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/lifetime"
+	"github.com/meshnode/meshnode/internal/base/sorting"
 	"github.com/meshnode/meshnode/internal/exec/command"
 	"github.com/meshnode/meshnode/internal/exec/task"
 	"github.com/meshnode/meshnode/internal/net/cluster"
@@ -127,7 +128,7 @@ func (s *Service) reports() (all []fs.FileInfo) {
 			all = append(all, info)
 		}
 	}
-	slices.SortFunc(all, func(a, b fs.FileInfo) int { return b.ModTime().Compare(a.ModTime()) })
+	sorting.By(all, func(a, b fs.FileInfo) int { return b.ModTime().Compare(a.ModTime()) })
 	return all
 }
 

@@ -3,7 +3,8 @@ package filetree
 import (
 	"cmp"
 	"io/fs"
-	"slices"
+
+	"github.com/meshnode/meshnode/internal/base/sorting"
 )
 
 // Change turns one entry into another of the same name. Old is nil for a new name, and New for a removed one.
@@ -30,7 +31,7 @@ func Diff(from, to Listing) (changes []Change) {
 	for _, old := range rest {
 		changes = append(changes, Change{Old: old})
 	}
-	slices.SortFunc(changes, func(a, b Change) int { return cmp.Compare(a.name(), b.name()) })
+	sorting.By(changes, func(a, b Change) int { return cmp.Compare(a.name(), b.name()) })
 	return changes
 }
 

@@ -13,6 +13,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/meshnode/meshnode/internal/base/sorting"
 	"github.com/meshnode/meshnode/internal/sys/disk"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -94,7 +95,7 @@ func appendRecord(b []byte, key pathKey, r record) []byte {
 func (x *Index) encode(limit int) []byte {
 	keys := slices.Collect(maps.Keys(x.records))
 	if len(keys) > limit {
-		slices.SortFunc(keys, func(a, b pathKey) int { return cmp.Compare(x.records[b].used, x.records[a].used) })
+		sorting.By(keys, func(a, b pathKey) int { return cmp.Compare(x.records[b].used, x.records[a].used) })
 		keys = keys[:limit]
 	}
 
@@ -130,7 +131,7 @@ func TrimDir(dir string, files int, size int64) {
 			infos = append(infos, info)
 		}
 	}
-	slices.SortFunc(infos, func(a, b fs.FileInfo) int { return b.ModTime().Compare(a.ModTime()) })
+	sorting.By(infos, func(a, b fs.FileInfo) int { return b.ModTime().Compare(a.ModTime()) })
 
 	for i, info := range infos {
 		size -= info.Size()

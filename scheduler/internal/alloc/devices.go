@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/meshnode/meshnode/internal/base/sorting"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -66,11 +67,11 @@ func (p *Pool) findShares(r Request) ([]share, bool) {
 	if len(free) < n {
 		return nil, false
 	}
-	slices.SortStableFunc(free, func(a, b share) int {
+	sorting.StableBy(free, func(a, b share) int {
 		return cmp.Or(p.compareUse(b, a), cmp.Compare(p.has.GPUs[a.device].Memory, p.has.GPUs[b.device].Memory))
 	})
 	free = free[:n]
-	slices.SortFunc(free, func(a, b share) int { return cmp.Compare(a.device, b.device) })
+	sorting.By(free, func(a, b share) int { return cmp.Compare(a.device, b.device) })
 	return free, true
 }
 
@@ -82,7 +83,7 @@ func (p *Pool) lacksShare(s share) bool {
 // closeDevices marks the least used devices that suit r as full.
 func (p *Pool) closeDevices(r Request) {
 	shares := p.suitable(r)
-	slices.SortStableFunc(shares, p.compareUse)
+	sorting.StableBy(shares, p.compareUse)
 	for _, s := range shares[:min(len(shares), r.GPUs())] {
 		p.used.GPUs[s.device] = protocol.GPUUsage{Milli: protocol.WholeGPU, Memory: p.has.GPUs[s.device].Memory}
 	}

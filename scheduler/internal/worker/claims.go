@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/meshnode/meshnode/internal/base/sorting"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -41,7 +42,7 @@ func (w *Worker) Claims(now time.Time) []protocol.Claim {
 	for _, c := range byJob {
 		out = append(out, *c)
 	}
-	slices.SortFunc(out, func(a, b protocol.Claim) int { return cmp.Compare(a.Job, b.Job) })
+	sorting.By(out, func(a, b protocol.Claim) int { return cmp.Compare(a.Job, b.Job) })
 	return out
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/fanout"
+	"github.com/meshnode/meshnode/internal/base/sorting"
 	"github.com/meshnode/meshnode/internal/job/access"
 	"github.com/meshnode/meshnode/internal/job/livelog"
 	"github.com/meshnode/meshnode/internal/net/cluster"
@@ -136,7 +137,7 @@ func (f *Finder) Annotate(ctx context.Context, st *api.JobStatus) {
 			st.Sessions = append(st.Sessions, session)
 		}
 	}
-	slices.SortFunc(st.Sessions, func(a, b api.Session) int {
+	sorting.By(st.Sessions, func(a, b api.Session) int {
 		return cmp.Or(a.Since.Compare(b.Since), cmp.Compare(a.Task, b.Task), cmp.Compare(a.Member, b.Member), cmp.Compare(a.Kind, b.Kind))
 	})
 }
