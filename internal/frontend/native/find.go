@@ -9,6 +9,7 @@ import (
 	"sync"
 
 	"github.com/meshnode/meshnode/internal/frontend/parallel/bundle"
+	"github.com/meshnode/meshnode/internal/frontend/project"
 	"github.com/meshnode/meshnode/internal/frontend/shelltext"
 )
 
@@ -89,7 +90,7 @@ func (j *Job) localPath(dir, name string) string {
 // sendsFrom returns a function that reports whether the job sends an absolute path. It lists the project only if
 // the answer depends on it.
 func (j *Job) sendsFrom(dir string) func(local string) bool {
-	project := sync.OnceValues(func() (func(string) bool, error) { return bundle.PreviewProject(dir, j.ProjectAll) })
+	preview := sync.OnceValues(func() (func(string) bool, error) { return project.Preview(dir, j.ProjectAll) })
 	return func(local string) bool {
 		if slices.ContainsFunc(j.Files, func(file string) bool { return covers(absolute(dir, file), local) }) {
 			return true
@@ -98,7 +99,7 @@ func (j *Job) sendsFrom(dir string) func(local string) bool {
 		if !j.Project || err != nil || !filepath.IsLocal(name) {
 			return false
 		}
-		includes, err := project()
+		includes, err := preview()
 		return err == nil && includes(name)
 	}
 }

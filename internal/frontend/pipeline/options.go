@@ -35,7 +35,7 @@ type Options struct {
 
 	Project    bool
 	ProjectAll bool // --project=all; it implies Project
-	AllowLarge bool // without it, Plan refuses a large ProjectAll with a *bundle.LargeError
+	AllowLarge bool // without it, Plan refuses a large ProjectAll with a *project.LargeError
 	Files      []string
 	Returns    []string
 	Workdir    string

@@ -9,7 +9,7 @@ import (
 
 	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/frontend/envplan"
-	"github.com/meshnode/meshnode/internal/frontend/parallel/bundle"
+	"github.com/meshnode/meshnode/internal/frontend/project"
 	"github.com/meshnode/meshnode/internal/frontend/script"
 )
 
@@ -22,7 +22,7 @@ import (
 // A job with --project also sends:
 //
 //   - the working directory, without what Git ignores, .git, .env and its variants, virtual and conda
-//     environments, and .meshnode-backup, unless they are named as above; see scanProject in package bundle;
+//     environments, and .meshnode-backup, unless they are named as above; see package project;
 //   - one environment, if neither --python-env nor --image is given: the one that the script activates, else the
 //     active one, else the project's own; see package envplan;
 //   - the caller's variables that the script names, sealed if they look like credentials; see variables.go.
@@ -68,8 +68,8 @@ func (p *Steps) checkSize(d *Description) (flags []string, err error) {
 	if !d.Job.ProjectAll || d.AllowLarge {
 		return nil, nil
 	}
-	err = bundle.CheckSize()
-	if large, ok := errors.AsType[*bundle.LargeError](err); ok && d.DryRun {
+	err = project.CheckSize()
+	if large, ok := errors.AsType[*project.LargeError](err); ok && d.DryRun {
 		p.Notify(FileWarning(large.Error()))
 		return []string{"--allow-large"}, nil
 	}

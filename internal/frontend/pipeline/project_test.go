@@ -7,19 +7,19 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/meshnode/meshnode/internal/frontend/parallel/bundle"
+	"github.com/meshnode/meshnode/internal/frontend/project"
 	"github.com/meshnode/meshnode/internal/frontend/sbatch"
 )
 
 func TestLargeProjectNeedsConsent(t *testing.T) {
 	writeScript(t, "")
-	if err := os.Truncate("data", bundle.LargeProject+1); err != nil {
+	if err := os.Truncate("data", project.LargeSize+1); err != nil {
 		t.Fatal(err)
 	}
 	m := new(fakeMesh)
 	o := Options{Words: []string{"job.sh"}, ProjectAll: true}
 	err := m.run(t.Context(), o)
-	if large, ok := errors.AsType[*bundle.LargeError](err); !ok || large.Largest != "data" || slices.Contains(m.events, "environment") {
+	if large, ok := errors.AsType[*project.LargeError](err); !ok || large.Largest != "data" || slices.Contains(m.events, "environment") {
 		t.Errorf("got %v after %q", err, m.events)
 	}
 	o.AllowLarge = true

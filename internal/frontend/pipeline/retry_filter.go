@@ -4,7 +4,7 @@ import (
 	"fmt"
 
 	"github.com/meshnode/meshnode/internal/base/quantity"
-	"github.com/meshnode/meshnode/internal/frontend/parallel/bundle"
+	"github.com/meshnode/meshnode/internal/frontend/project"
 )
 
 // maxNamedPrivate bounds the entries that a warning of a retry names.
@@ -21,7 +21,7 @@ type retryFilter struct {
 // load must precede withholds. It scans the project, which only a directory among the files calls for.
 func (f *retryFilter) load() (err error) {
 	if f.isProject && f.omits == nil {
-		f.omits, err = bundle.NeverInProject()
+		f.omits, err = project.NeverSent()
 	}
 	return err
 }
@@ -29,7 +29,7 @@ func (f *retryFilter) load() (err error) {
 // withholds reports whether an entry of a directory stays behind.
 func (f *retryFilter) withholds(local string) bool {
 	isOmitted := f.isProject && f.omits(local)
-	if !isOmitted && !bundle.MayHoldCredentials(local) {
+	if !isOmitted && !project.MayHoldCredentials(local) {
 		return false
 	}
 	f.private = append(f.private, fmt.Sprintf("%q", local))

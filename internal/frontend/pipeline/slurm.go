@@ -11,7 +11,7 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/cause"
-	"github.com/meshnode/meshnode/internal/frontend/parallel/bundle"
+	"github.com/meshnode/meshnode/internal/frontend/project"
 	"github.com/meshnode/meshnode/internal/frontend/sbatch"
 )
 
@@ -74,7 +74,7 @@ func checkExclude(o *Options, listNodes func() ([]sbatch.Node, error)) error {
 			isPath := exists(name) || strings.ContainsAny(name, "*/")
 			if isPath && !slices.ContainsFunc(nodes, func(n sbatch.Node) bool { return n.Name == name }) {
 				return cause.WithHint(fmt.Errorf("--exclude is Slurm's list of nodes to avoid, and %q is a path", name),
-					"to leave it out of the project, list it in "+bundle.IgnoreFile)
+					"to leave it out of the project, list it in "+project.IgnoreFile)
 			}
 		}
 	}

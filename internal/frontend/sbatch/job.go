@@ -19,7 +19,7 @@ import (
 
 	"github.com/meshnode/meshnode/internal/base/quantity"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
-	"github.com/meshnode/meshnode/internal/frontend/parallel/bundle"
+	"github.com/meshnode/meshnode/internal/frontend/project"
 	"github.com/meshnode/meshnode/internal/frontend/script"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -193,11 +193,11 @@ func (t *Translation) placeLog(pattern string, j *job, o *script.Options) string
 		return ""
 	}
 	here, _ := syscall.Getwd() // script.NewPlan reports a failure
-	relative := bundle.FromDir(here, pattern)
+	relative := project.FromDir(here, pattern)
 	name := path.Clean(j.expand(relative, 0))
 	reason, advice := "is not below the working directory", ""
 	switch {
-	case !utf8.ValidString(name) || !utf8.ValidString(here) && bundle.Leaves(name):
+	case !utf8.ValidString(name) || !utf8.ValidString(here) && project.Leaves(name):
 	case shellcmd.Inside(name):
 		return relative
 	case !isWritable(name):

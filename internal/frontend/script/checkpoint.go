@@ -12,7 +12,7 @@ import (
 
 	"github.com/meshnode/meshnode/internal/base/shellword"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
-	"github.com/meshnode/meshnode/internal/frontend/parallel/bundle"
+	"github.com/meshnode/meshnode/internal/frontend/project"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -23,7 +23,7 @@ func (o *Options) addCheckpoint(dir string) (existing []string, err error) {
 	if typed == "" {
 		return nil, nil
 	}
-	o.Checkpoint = bundle.FromDir(dir, typed)
+	o.Checkpoint = project.FromDir(dir, typed)
 	switch name := o.Checkpoint; {
 	case name == "." || !isReturnable(name) || shellcmd.IsPattern(name):
 		return nil, fmt.Errorf("--checkpoint must name one directory below the working directory, not %q", typed)

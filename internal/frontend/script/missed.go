@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/meshnode/meshnode/internal/frontend/parallel/bundle"
+	"github.com/meshnode/meshnode/internal/frontend/project"
 	"github.com/meshnode/meshnode/internal/frontend/shelltext"
 )
 
@@ -36,7 +36,7 @@ func (j *Job) Missed(stderr string, returned map[string]bool) []Unsent {
 	f := &finder{Job: j, certain: true}
 	needs := f.findNeeds(mentions)
 	if j.options.Project {
-		needs = slices.DeleteFunc(needs, func(n need) bool { return !bundle.Leaves(bundle.FromDir(j.physical, n.local)) })
+		needs = slices.DeleteFunc(needs, func(n need) bool { return !project.Leaves(project.FromDir(j.physical, n.local)) })
 	}
 	parents := f.sharedDirs(needs, minFiles)
 	grandparents := f.sharedDirs(f.sharedDirs(needs, 1), minDirs) // each input may have a directory of its own
@@ -65,7 +65,7 @@ func (j *Job) ownTest(returned map[string]bool) func(shelltext.Mention) bool {
 		if m.Use == shelltext.Writes {
 			return path.Dir(name) != j.physical && filled[path.Dir(name)]
 		}
-		isOwn := created[name] || returned[name] || returned[bundle.FromDir(j.physical, name)]
+		isOwn := created[name] || returned[name] || returned[project.FromDir(j.physical, name)]
 		return m.Use == shelltext.Reads && isOwn
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 	"github.com/meshnode/meshnode/internal/frontend/dirrecord"
 	"github.com/meshnode/meshnode/internal/frontend/parallel/bundle"
+	"github.com/meshnode/meshnode/internal/frontend/project"
 	"github.com/meshnode/meshnode/internal/frontend/shelltext"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -63,7 +64,7 @@ func (j *Job) TrueAttrs(f shellcmd.File) *shellcmd.Attrs {
 
 // inTask returns the name in a task's directory of a reported file.
 func (j *Job) inTask(name string) string {
-	return path.Join(j.dir, bundle.FromDir(j.physical, j.Local(name)))
+	return path.Join(j.dir, project.FromDir(j.physical, j.Local(name)))
 }
 
 // Files is like bundle.Bundle.SharedFiles.

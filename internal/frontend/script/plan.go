@@ -16,6 +16,7 @@ import (
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 	"github.com/meshnode/meshnode/internal/frontend/parallel"
 	"github.com/meshnode/meshnode/internal/frontend/parallel/bundle"
+	"github.com/meshnode/meshnode/internal/frontend/project"
 	"github.com/meshnode/meshnode/internal/frontend/shelltext"
 )
 
@@ -139,7 +140,7 @@ func (s *selection) addScript(local string) (remote string, err error) {
 	if !utf8.ValidString(remote) {
 		return "", fmt.Errorf("the name of the script %q is not valid UTF-8; rename it", remote)
 	}
-	isProjectFile := s.options.Project && !bundle.Leaves(bundle.FromDir(s.physical, local))
+	isProjectFile := s.options.Project && !project.Leaves(project.FromDir(s.physical, local))
 	if strings.HasSuffix(remote, ".py") && !isProjectFile {
 		marked, _ := bundle.Marked(local)
 		for _, module := range siblingModules(marked) {
@@ -159,7 +160,7 @@ func (s *selection) addArguments() {
 		if err != nil || !info.Mode().IsRegular() || path.IsAbs(word) {
 			continue
 		}
-		isWithheld := s.options.ProjectAll && !bundle.Leaves(word) && bundle.IsCredential(word, info)
+		isWithheld := s.options.ProjectAll && !project.Leaves(word) && project.IsCredential(word, info)
 		if !isWithheld {
 			s.addBelowTask(word)
 		}
@@ -168,8 +169,8 @@ func (s *selection) addArguments() {
 
 // addBelowTask selects a path that the task sees under a relative name, and returns that name.
 func (s *selection) addBelowTask(local string) (remote string) {
-	inProject := bundle.FromDir(s.physical, local)
-	if s.options.Project && bundle.IsPlainAbsolute(local) && !bundle.Leaves(inProject) {
+	inProject := project.FromDir(s.physical, local)
+	if s.options.Project && bundle.IsPlainAbsolute(local) && !project.Leaves(inProject) {
 		local = inProject
 	}
 	local, remote = bundle.Marked(local)

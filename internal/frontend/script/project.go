@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/meshnode/meshnode/internal/frontend/parallel/bundle"
+	"github.com/meshnode/meshnode/internal/frontend/project"
 	"github.com/meshnode/meshnode/internal/frontend/shelltext"
 )
 
@@ -21,7 +21,7 @@ func (o *Options) SamePaths() bool {
 
 // ProjectAdvice tells the user how to make a project of a job that is submitted from a directory without links.
 func ProjectAdvice(dir string) string {
-	if bundle.HoldsHome(dir) {
+	if project.HoldsHome(dir) {
 		return "submit the script as a project, from a directory of its own"
 	}
 	return "add --project"

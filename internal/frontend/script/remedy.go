@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/meshnode/meshnode/internal/base/shellword"
-	"github.com/meshnode/meshnode/internal/frontend/parallel/bundle"
+	"github.com/meshnode/meshnode/internal/frontend/project"
 )
 
 // Unsent is a local path that a task will not find.
@@ -26,13 +26,13 @@ type need struct {
 
 // holdsProject reports whether a local path is the working directory or above it.
 func (j *Job) holdsProject(local string) bool {
-	rel := bundle.FromDir(j.physical, local)
+	rel := project.FromDir(j.physical, local)
 	return rel == "." || path.Base(rel) == ".."
 }
 
 // absolute returns one name for all the ways to write a local path.
 func (j *Job) absolute(local string) string {
-	return path.Join(j.physical, bundle.FromDir(j.physical, local))
+	return path.Join(j.physical, project.FromDir(j.physical, local))
 }
 
 // outermost returns the needs without those that repeat another, or are below one that is sent.
@@ -69,7 +69,7 @@ func (j *Job) remedies(needs []need) (unsent []Unsent) {
 	}
 	var includes func(string) bool // set if --project is suggested
 	if slices.ContainsFunc(needs, needsProject) {
-		includes, _ = bundle.PreviewProject(j.physical, false) // the reason does not change the advice
+		includes, _ = project.Preview(j.physical, false) // the reason does not change the advice
 	}
 	for _, n := range j.outermost(needs) {
 		u, flag := Unsent{Path: path.Clean(n.local)}, "--file "+shellword.Quote(n.local)
@@ -110,7 +110,7 @@ func (j *Job) flagsFor(dirs []string) (flags []string) {
 
 // acceptsReturn reports whether a project could return a local path.
 func (j *Job) acceptsReturn(local string) bool {
-	return checkReturns(Options{Project: true, Array: j.options.Array, Returns: []string{bundle.FromDir(j.physical, local)}}) == nil
+	return checkReturns(Options{Project: true, Array: j.options.Array, Returns: []string{project.FromDir(j.physical, local)}}) == nil
 }
 
 // includesAll reports whether a project includes a local path, or all that a pattern matches.
@@ -122,5 +122,5 @@ func (j *Job) includesAll(includes func(string) bool, local string) bool {
 	if !exists(local) {
 		matches, _ = filepath.Glob(local) // it has matched before
 	}
-	return !slices.ContainsFunc(matches, func(match string) bool { return !includes(bundle.FromDir(j.physical, match)) })
+	return !slices.ContainsFunc(matches, func(match string) bool { return !includes(project.FromDir(j.physical, match)) })
 }

@@ -11,11 +11,12 @@ import (
 	"github.com/meshnode/meshnode/internal/base/shellword"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 	"github.com/meshnode/meshnode/internal/frontend/parallel/bundle"
+	"github.com/meshnode/meshnode/internal/frontend/project"
 )
 
 func checkReturns(o Options) error {
 	for _, name := range o.Returns {
-		leavesProject := o.Project && bundle.Leaves(name) && utf8.ValidString(name)
+		leavesProject := o.Project && project.Leaves(name) && utf8.ValidString(name)
 		switch {
 		case !isReturnable(name) && !leavesProject:
 			return fmt.Errorf("without --project, --return must name a file or a directory below the working directory, not %q", name)
@@ -47,10 +48,10 @@ func returnChanges(o *Options, dir string) (typed []string) {
 	o.Returns = slices.Clone(o.Returns)
 	for i, name := range o.Returns {
 		if name != "" {
-			o.Returns[i] = bundle.FromDir(dir, name)
+			o.Returns[i] = project.FromDir(dir, name)
 		}
 	}
-	if !slices.ContainsFunc(o.Returns, func(name string) bool { return !bundle.Leaves(name) }) {
+	if !slices.ContainsFunc(o.Returns, func(name string) bool { return !project.Leaves(name) }) {
 		o.Returns, typed = append(o.Returns, "."), append(typed, ".")
 		o.Flat = true
 	}
@@ -66,7 +67,7 @@ func returnOutside(o *Options, b *bundle.Bundle, physical string) (notes []strin
 		switch {
 		case o.Project && !shellcmd.IsPattern(p.Remote):
 			o.Returns = append(slices.Clip(o.Returns), path.Join(p.Remote, shellcmd.Everything))
-		case !o.Project && !bundle.Leaves(p.Remote):
+		case !o.Project && !project.Leaves(p.Remote):
 			notes = append(notes, fmt.Sprintf("what the script changes in %s comes back to ./%s; to change the original, %s",
 				shellword.Quote(p.Local), p.Remote, ProjectAdvice(physical)))
 		}

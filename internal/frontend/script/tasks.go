@@ -11,6 +11,7 @@ import (
 
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 	"github.com/meshnode/meshnode/internal/frontend/parallel/bundle"
+	"github.com/meshnode/meshnode/internal/frontend/project"
 )
 
 // addTasks stores a variant of the packed command e for each task.
@@ -97,9 +98,9 @@ func (j *Job) task(e shellcmd.Command, i int) shellcmd.Command {
 func selects(returns []string, name string) bool {
 	return slices.ContainsFunc(returns, func(returned string) bool {
 		if returned = path.Clean(returned); returned == "." {
-			return !bundle.Leaves(name)
+			return !project.Leaves(name)
 		}
 		_, selected := shellcmd.ParseReturn("", returned).Match(name)
-		return selected && bundle.Leaves(returned) == bundle.Leaves(name)
+		return selected && project.Leaves(returned) == project.Leaves(name)
 	})
 }

@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
-	"github.com/meshnode/meshnode/internal/frontend/parallel/bundle"
+	"github.com/meshnode/meshnode/internal/frontend/project"
 	"github.com/meshnode/meshnode/internal/frontend/shelltext"
 )
 
@@ -36,7 +36,7 @@ func isProvided(local string) bool {
 func inEnvironment(absolute string) bool {
 	here, _ := os.Getwd()
 	for dir := absolute; dir != filepath.Dir(dir) && dir != here; dir = filepath.Dir(dir) {
-		if bundle.IsEnvironment(dir) {
+		if project.IsEnvironment(dir) {
 			return true
 		}
 	}
@@ -147,7 +147,7 @@ func (j *finder) missingOutput(m shelltext.Mention) need {
 		dir = path.Dir(dir)
 	}
 	local := withHome(dir)
-	if !bundle.Leaves(bundle.FromDir(j.physical, local)) {
+	if !project.Leaves(project.FromDir(j.physical, local)) {
 		if m.Use == shelltext.MakesDir && !isRooted(dir) {
 			j.made = append(j.made, dir)
 			return need{}
@@ -176,8 +176,8 @@ func (j *finder) missingOutput(m shelltext.Mention) need {
 // isResult reports whether the script or an earlier job probably creates a path, of which this machine may have
 // an old version.
 func (j *finder) isResult(local string) bool {
-	name := bundle.FromDir(j.physical, local)
-	if len(j.Spec.After) > 0 && !bundle.Leaves(name) || slices.Contains(j.made, name) {
+	name := project.FromDir(j.physical, local)
+	if len(j.Spec.After) > 0 && !project.Leaves(name) || slices.Contains(j.made, name) {
 		return true
 	}
 	return !j.certain && slices.ContainsFunc(j.options.Returns, func(returned string) bool {
@@ -189,12 +189,12 @@ func (j *finder) isResult(local string) bool {
 // nameOf returns the entry of a task's directory that a path leads to, or "" if that is an empty place. It
 // reports false if the path leads out of the task's places.
 func (j *Job) nameOf(name string) (entry string, ok bool) {
-	if !isRooted(name) && j.samePaths && bundle.Leaves(name) {
+	if !isRooted(name) && j.samePaths && project.Leaves(name) {
 		name = path.Join(j.physical, name)
 	}
 	if !isRooted(name) {
 		entry = path.Join(j.dir, name)
-		return entry, !bundle.Leaves(entry)
+		return entry, !project.Leaves(entry)
 	}
 	longest := 0
 	for _, p := range j.places {
@@ -210,9 +210,9 @@ func (j *Job) nameOf(name string) (entry string, ok bool) {
 
 // finds reports whether a task has something at a path.
 func (j *Job) finds(name string) bool {
-	if !j.options.Project && bundle.Leaves(name) { // the script may start outside its places
+	if !j.options.Project && project.Leaves(name) { // the script may start outside its places
 		entry := path.Join(j.dir, name)
-		return !bundle.Leaves(entry) && j.packed.Has(entry)
+		return !project.Leaves(entry) && j.packed.Has(entry)
 	}
 	entry, ok := j.nameOf(name)
 	if ok && (entry == "" || j.packed.Has(entry)) {

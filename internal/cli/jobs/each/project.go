@@ -15,6 +15,7 @@ import (
 	"github.com/meshnode/meshnode/internal/frontend/parallel/bundle"
 	"github.com/meshnode/meshnode/internal/frontend/parallel/plan"
 	"github.com/meshnode/meshnode/internal/frontend/pipeline"
+	"github.com/meshnode/meshnode/internal/frontend/project"
 )
 
 // confirmSize fails if --project=all would send more than the user agrees to.
@@ -22,7 +23,7 @@ func confirmSize(ctx context.Context, o *plan.Options) error {
 	if !o.ProjectAll || o.AllowLarge {
 		return nil
 	}
-	return submit.ConfirmSize(ctx, bundle.CheckSize(), os.Stdin, os.Stderr)
+	return submit.ConfirmSize(ctx, project.CheckSize(), os.Stdin, os.Stderr)
 }
 
 // projectVariables returns a job that has only the variables of a project's commands, and a report on them.

@@ -11,20 +11,20 @@ import (
 	"github.com/meshnode/meshnode/internal/cli/ui/advice"
 	"github.com/meshnode/meshnode/internal/cli/ui/notice"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
-	"github.com/meshnode/meshnode/internal/frontend/parallel/bundle"
+	"github.com/meshnode/meshnode/internal/frontend/project"
 	"github.com/meshnode/meshnode/internal/job/overview"
 	"github.com/meshnode/meshnode/internal/server/localapi"
 	"github.com/meshnode/meshnode/protocol"
 )
 
-// ConfirmSize asks the user on a terminal about a bundle.LargeError, and returns nil if the user agrees. It returns
+// ConfirmSize asks the user on a terminal about a project.LargeError, and returns nil if the user agrees. It returns
 // any other error unchanged.
 func ConfirmSize(ctx context.Context, err error, stdin io.Reader, stderr io.Writer) error {
-	large, ok := errors.AsType[*bundle.LargeError](err)
+	large, ok := errors.AsType[*project.LargeError](err)
 	if !ok {
 		return err
 	}
-	refusal := clierr.WithHint(err, "add --allow-large to send it, or list what the job does not need in "+bundle.IgnoreFile)
+	refusal := clierr.WithHint(err, "add --allow-large to send it, or list what the job does not need in "+project.IgnoreFile)
 	if !render.Confirm(ctx, stdin, stderr, large.Error()+"; send it?") {
 		return cmp.Or(context.Cause(ctx), refusal)
 	}

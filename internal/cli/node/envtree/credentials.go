@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/meshnode/meshnode/internal/exec/secret"
-	"github.com/meshnode/meshnode/internal/frontend/parallel/bundle"
+	"github.com/meshnode/meshnode/internal/frontend/project"
 	"github.com/meshnode/meshnode/internal/sys/disk"
 )
 
@@ -24,7 +24,7 @@ func (s *scanner) isCredential(name string) bool {
 	}
 	path := filepath.Join(s.real, name)
 	info, err := os.Stat(path)
-	return err == nil && bundle.IsCredential(path, info)
+	return err == nil && project.IsCredential(path, info)
 }
 
 // maxScriptBytes bounds how much of an activation script is examined.
@@ -74,7 +74,7 @@ func (s *scanner) addCleaned(name string) (isAdded bool, err error) {
 		return false, err
 	}
 	text := string(content)
-	cleaned := bundle.WithoutURLCredentials(text)
+	cleaned := project.WithoutURLCredentials(text)
 	if cleaned == text {
 		return false, nil
 	}

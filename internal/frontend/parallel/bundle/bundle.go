@@ -18,6 +18,7 @@ import (
 	"github.com/meshnode/meshnode/internal/data/bundlefile"
 	"github.com/meshnode/meshnode/internal/data/localset"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
+	"github.com/meshnode/meshnode/internal/frontend/project"
 	"github.com/meshnode/meshnode/internal/ipld/unixfs"
 	"github.com/meshnode/meshnode/internal/net/mesh/datadir"
 	"github.com/meshnode/meshnode/internal/sys/filetree"
@@ -98,9 +99,11 @@ func New(set bundlefile.Adder, r *Rules, env []string, warn func(string)) (*Bund
 		b.script, err = os.Stat(r.Script)
 	}
 	if err == nil && r.Project {
-		if b.project, err = scanProject(b.dir, r.ProjectAll, r.Omit); err != nil {
+		selected, err := project.Select(b.dir, r.ProjectAll, r.Omit)
+		if err != nil {
 			return nil, err
 		}
+		b.project = newProjectFiles(selected)
 	}
 	if r.Identify {
 		b.sums, b.sentSums = map[string][32]byte{}, map[filetree.Stamp][32]byte{}

@@ -15,8 +15,8 @@ import (
 	"github.com/meshnode/meshnode/internal/frontend/parallel"
 )
 
-// project creates files, changes to the directory "project" among them, and returns their root.
-func project(t *testing.T, names ...string) string {
+// enterProject creates files, changes to the directory "project" among them, and returns their root.
+func enterProject(t *testing.T, names ...string) string {
 	t.Helper()
 	top := t.TempDir()
 	for _, name := range append(names, "project/f") {
@@ -63,7 +63,7 @@ func pack(t *testing.T, r Rules, command, returns string, lists ...[]string) (e 
 }
 
 func TestNames(t *testing.T) {
-	top := project(t, "data/x", "project/out/old")
+	top := enterProject(t, "data/x", "project/out/old")
 	for _, c := range []struct {
 		mode                        Mode
 		arg, command, returns, want string // want is the directory, the files and the returns
@@ -96,7 +96,7 @@ func TestNames(t *testing.T) {
 }
 
 func TestTwoFilesWithOneName(t *testing.T) {
-	top := project(t, "f")
+	top := enterProject(t, "f")
 	for _, r := range []Rules{{}, {Base: []string{"f"}}, {Base: []string{"f"}, Sharer: &lister{}}} {
 		if _, _, err := pack(t, r, "", "", []string{"f", top + "/./f"}); err == nil || !strings.Contains(err.Error(), "different files") {
 			t.Errorf("%+v: %v", r, err)
@@ -112,14 +112,14 @@ func TestScatteredFilesAreStoredAgain(t *testing.T) {
 			odd = append(odd, name)
 		}
 	}
-	project(t, names...)
+	enterProject(t, names...)
 	if _, p, err := pack(t, Rules{}, "", "", all, odd); err != nil || len(p.Pieces) > maxPieces {
 		t.Errorf("%+v, %v", p, err)
 	}
 }
 
 func TestIdentityIgnoresTimesAndOutputDirectories(t *testing.T) {
-	top := project(t)
+	top := enterProject(t)
 	identity := func() string {
 		_, p, err := pack(t, Rules{Identify: true}, "", "out/{}", []string{"f"})
 		if err != nil {
@@ -146,7 +146,7 @@ func TestIdentityIgnoresTimesAndOutputDirectories(t *testing.T) {
 }
 
 func TestOnlyRequestedFilesAreReceived(t *testing.T) {
-	project(t)
+	enterProject(t)
 	_, p, err := pack(t, Rules{}, "", "out", []string{"f"})
 	if err != nil {
 		t.Fatal(err)

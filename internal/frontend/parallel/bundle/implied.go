@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/meshnode/meshnode/internal/frontend/gitignore"
+	"github.com/meshnode/meshnode/internal/frontend/project"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -27,10 +28,10 @@ func (l *listing) addImplied(dirs []string) error {
 	return nil
 }
 
-// rulesIn returns the rules of IgnoreFile for the entries of a directory below the working directory. It returns
-// nil if they exclude the directory itself.
+// rulesIn returns the rules of project.IgnoreFile for the entries of a directory below the working directory.
+// It returns nil if they exclude the directory itself.
 func rulesIn(dir string) (*gitignore.Rules, error) {
-	rules, err := gitignore.OpenNamed(".", IgnoreFile)
+	rules, err := gitignore.OpenNamed(".", project.IgnoreFile)
 	if err != nil {
 		return nil, err
 	}
@@ -52,7 +53,7 @@ func (l *listing) addChild(name string, e entry, below string, rules *gitignore.
 	case rules.Ignores(base, e.info.IsDir()):
 		l.leaveOut(name, e.local, protocol.OmitExcluded)
 		return nil
-	case MayHoldCredentials(e.local):
+	case project.MayHoldCredentials(e.local):
 		l.leaveOut(name, e.local, protocol.OmitCredentials)
 		return nil
 	case e.info.IsDir():
@@ -68,9 +69,9 @@ func (l *listing) leaveOut(name, local string, reason protocol.OmissionKind) {
 	switch _, isSent := l.entries[name]; {
 	case isSent:
 	case l.project != nil:
-		l.project.reasons[FromDir(l.project.dir, local)] = reason
+		l.project.reasons[project.FromDir(l.project.Dir, local)] = reason
 	case reason == protocol.OmitExcluded:
-		l.warn(local, "is not sent, because "+IgnoreFile+" lists it; --file sends it")
+		l.warn(local, "is not sent, because "+project.IgnoreFile+" lists it; --file sends it")
 	default:
 		l.warn(local, "is not sent, because it may hold credentials; --file sends it")
 	}

@@ -58,7 +58,7 @@ type Rules struct {
 	// ImageDigest, if set, is part of those identities.
 	ImageDigest string
 	// Implied are directories below Dir that every command gets, although the user has not asked to send them. Unlike
-	// Base, they are sent without credentials, and without what IgnoreFile lists.
+	// Base, they are sent without credentials, and without what project.IgnoreFile lists.
 	Implied []string
 
 	// SamePaths gives the commands places, and lets Base have absolute paths.

@@ -4,46 +4,13 @@ import (
 	"os"
 	"path"
 	"path/filepath"
-	"slices"
-	"strings"
-	"syscall"
 
 	"github.com/meshnode/meshnode/internal/frontend/gitignore"
+	"github.com/meshnode/meshnode/internal/frontend/project"
 )
 
 // A link that leads into the project is never replaced by a copy of what the project leaves out. Where the
 // command can have links, it is not replaced at all.
-
-// maxLinks bounds the links in one path, as the kernel does.
-const maxLinks = 40
-
-// locate follows a path from a directory without links, and returns the name in the project that it leads to.
-// It stops at an omitted entry, even if that is a link to somewhere else.
-func (p *projectFiles) locate(at, local string) (name string, inside bool) {
-	if filepath.IsAbs(local) {
-		at = "/"
-	}
-	todo := strings.Split(local, "/")
-	for links := 0; len(todo) > 0 && links <= maxLinks; {
-		next := filepath.Join(at, todo[0])
-		todo = todo[1:]
-		name, _ = filepath.Rel(p.dir, next) // both are absolute
-		if p.omitted[name] && !slices.Contains(todo, "..") {
-			return path.Join(name, path.Join(todo...)), true
-		}
-		target, err := os.Readlink(next)
-		if err != nil {
-			at = next
-			continue
-		}
-		links++
-		if filepath.IsAbs(target) {
-			at = "/"
-		}
-		todo = append(strings.Split(target, "/"), todo...)
-	}
-	return name, !Leaves(name)
-}
 
 // linkTarget returns the name in the project that a local link leads to. P may be nil.
 func (p *projectFiles) linkTarget(local string) (name string, inside bool) {
@@ -55,17 +22,7 @@ func (p *projectFiles) linkTarget(local string) (name string, inside bool) {
 		return "", false
 	}
 	dir, _ := filepath.Split(local)
-	return p.locate(physicalPath(dir+"."), target)
-}
-
-// omission returns the omitted entry that is or contains a name, or "".
-func (p *projectFiles) omission(name string) string {
-	for ; name != "."; name = path.Dir(name) {
-		if p.omitted[name] {
-			return name
-		}
-	}
-	return ""
+	return p.Locate(project.Physical(dir+"."), target)
 }
 
 // linkTo returns the target of a link of the given name that leads to an entry of the project.
@@ -89,7 +46,7 @@ func (l *listing) addTarget(p Path, info os.FileInfo, implied *gitignore.Rules) 
 	}
 	inside := isLink
 	if !isLink {
-		target, inside = l.project.locate(l.project.dir, p.Remote)
+		target, inside = l.project.Locate(l.project.Dir, p.Remote)
 	}
 	if !inside || target == path.Clean(p.Remote) {
 		return link, nil
@@ -104,7 +61,7 @@ func (l *listing) followLink(name string, e *entry, below string) bool {
 	switch {
 	case intoProject && l.links:
 		e.link = l.linkTo(name, target)
-	case intoProject && l.project.omission(target) != "":
+	case intoProject && l.project.Omission(target) != "":
 		l.warn(e.local, "is a link to "+target+", which is left out")
 		return false
 	case intoProject && e.inProject && e.info.Mode().IsRegular():
@@ -119,7 +76,7 @@ func (l *listing) followLink(name string, e *entry, below string) bool {
 // checkLinked warns if an entry is a copy of a file of secrets that has another name.
 func (l *listing) checkLinked(e entry) {
 	isCopy := e.link == "" && e.info.Mode().IsRegular()
-	if isCopy && !IsSecretsFile(filepath.Base(e.local)) && IsSecretsFile(filepath.Base(physicalPath(e.local))) {
+	if isCopy && !project.IsSecretsFile(filepath.Base(e.local)) && project.IsSecretsFile(filepath.Base(project.Physical(e.local))) {
 		l.private(e.local, linkedSecrets)
 	}
 }
@@ -128,18 +85,9 @@ func (l *listing) checkLinked(e entry) {
 // with it, and otherwise "".
 func innerLink(local, below string) string {
 	dir, _ := filepath.Split(local)
-	target, err := filepath.Rel(physicalPath(dir), physicalPath(local))
+	target, err := filepath.Rel(project.Physical(dir), project.Physical(local))
 	if err != nil || !filepath.IsLocal(path.Join(below, target)) {
 		return ""
 	}
 	return target
-}
-
-// physicalPath returns the absolute path without links of an existing file.
-func physicalPath(local string) string {
-	local, _ = filepath.EvalSymlinks(local)
-	if here, _ := syscall.Getwd(); !filepath.IsAbs(local) {
-		return filepath.Join(here, local)
-	}
-	return local
 }

@@ -10,13 +10,14 @@ import (
 
 	"github.com/meshnode/meshnode/internal/data/bundlefile"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
+	"github.com/meshnode/meshnode/internal/frontend/project"
 )
 
 // packProject packs one command of a project. It returns the command's own files, the warnings, and the note
 // with what was left out.
 func packProject(t *testing.T, r Rules, args ...Path) (own []string, warnings, note string) {
 	t.Helper()
-	r.Dir, r.Project, r.SamePaths = physicalPath("."), true, true
+	r.Dir, r.Project, r.SamePaths = project.Physical("."), true, true
 	b, err := New(bundlefile.NewEncoder(io.Discard), &r, nil, func(text string) { warnings += text + "\n" })
 	if err != nil {
 		t.Fatal(err)
@@ -32,7 +33,7 @@ func packProject(t *testing.T, r Rules, args ...Path) (own []string, warnings, n
 }
 
 func TestLinksIntoTheProject(t *testing.T) {
-	top := project(t, "project/.env", "project/app/x", "project/big/a", "project/big/b", "vault/key", "data/x")
+	top := enterProject(t, "project/.env", "project/app/x", "project/big/a", "project/big/b", "vault/key", "data/x")
 	if err := os.WriteFile(".gitignore", []byte("big\nkeys\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -87,7 +88,7 @@ func TestLinksIntoTheProject(t *testing.T) {
 }
 
 func TestNewlineInTheProjectsPathIsReported(t *testing.T) {
-	project(t, "project/a\nb/f")
+	enterProject(t, "project/a\nb/f")
 	t.Chdir("a\nb")
 	if _, warnings, _ := packProject(t, Rules{}); strings.Count(warnings, "temporary directory") != 1 {
 		t.Errorf("got the warnings %q", warnings)

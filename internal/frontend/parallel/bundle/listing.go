@@ -15,6 +15,7 @@ import (
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 	"github.com/meshnode/meshnode/internal/frontend/gitignore"
+	"github.com/meshnode/meshnode/internal/frontend/project"
 	"github.com/meshnode/meshnode/internal/ipld/unixfs"
 )
 
@@ -33,9 +34,6 @@ type entry struct {
 	link   string        // the target of a link, whose info describes what it leads to
 	stored *api.FileInfo // a file of the shared tree
 }
-
-// BackupDir holds the versions of files that returned ones have replaced. It is never sent.
-const BackupDir = ".meshnode-backup"
 
 // listing collects the files of one command by their names in the task's directory.
 type listing struct {
@@ -176,7 +174,7 @@ func (l *listing) addTree(name string, e entry, below string) error {
 	for _, d := range children {
 		child := entry{local: e.local + string(filepath.Separator) + d.Name()} // Join would resolve ".." lexically
 		child.inProject = e.inProject
-		if e.inProject && l.project.omitted[path.Join(below, d.Name())] {
+		if e.inProject && l.project.Omits(path.Join(below, d.Name())) {
 			continue
 		}
 		if child.info, err = os.Stat(child.local); err != nil && d.Type()&fs.ModeSymlink == 0 {
@@ -193,7 +191,7 @@ func (l *listing) addTree(name string, e entry, below string) error {
 			l.skipped(child.local, d.Type())
 		case child.link == "" && !d.IsDir() && !child.info.Mode().IsRegular(): // a device, a pipe or a socket
 			l.skipped(child.local, d.Type())
-		case os.SameFile(child.info, l.bundle) || d.Name() == BackupDir: // copying the bundle into itself would never end
+		case os.SameFile(child.info, l.bundle) || d.Name() == project.BackupDir: // copying the bundle into itself would never end
 		case l.project.withholds(child):
 		default:
 			if err := l.addChild(name+"/"+d.Name(), child, path.Join(below, d.Name()), e.implied); err != nil {

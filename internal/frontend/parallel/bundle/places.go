@@ -3,41 +3,18 @@ package bundle
 import (
 	"os"
 	"path"
-	"path/filepath"
 	"slices"
 	"strings"
 	"unicode/utf8"
 
 	"github.com/meshnode/meshnode/internal/base/location"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
+	"github.com/meshnode/meshnode/internal/frontend/project"
 )
 
 // With Rules.SamePaths, the working directory and each path outside it become places of the command. A project's
 // absolute paths are laid out like relative ones with "..". Those of other jobs stay in the working directory,
 // where they are without places.
-
-// FromDir returns the path that leads from a physical directory to a local path. It follows the links among the
-// parents of an absolute path, but not the path itself.
-func FromDir(dir, local string) string {
-	if !filepath.IsAbs(local) {
-		return path.Clean(local)
-	}
-	parent, rest := filepath.Dir(filepath.Clean(local)), filepath.Base(local)
-	for ; parent != filepath.Dir(parent); parent, rest = filepath.Dir(parent), filepath.Join(filepath.Base(parent), rest) {
-		if physical, err := filepath.EvalSymlinks(parent); err == nil {
-			parent = physical
-			break
-		}
-	}
-	if physical, _ := filepath.EvalSymlinks(local); physical == dir {
-		return "."
-	}
-	rel, _ := filepath.Rel(dir, filepath.Join(parent, rest)) // both are absolute
-	return rel
-}
-
-// Leaves reports whether a relative path leads out of its directory.
-func Leaves(name string) bool { return isBelow(path.Clean(name), "..") }
 
 // IsPlainAbsolute reports whether a path is absolute, and has no marker that gives it another name.
 func IsPlainAbsolute(local string) bool { return path.IsAbs(local) && !strings.Contains(local, marker) }
@@ -68,12 +45,12 @@ func (b *Bundle) addAbsolute(r *Rules, local string) error {
 	_, remote := Marked(local)
 	paths, err := expand([]Path{{path.Clean(local), remote}})
 	for _, p := range paths {
-		same := Path{p.Local, FromDir(b.dir, p.Local)}
+		same := Path{p.Local, project.FromDir(b.dir, p.Local)}
 		switch {
 		case r.Project:
 			b.base = append(b.base, same)
 			b.absolute = append(b.absolute, same)
-		case Leaves(same.Remote):
+		case project.Leaves(same.Remote):
 			b.base = append(b.base, p)
 			b.absolute = append(b.absolute, p)
 		default:
@@ -87,7 +64,7 @@ func (b *Bundle) addAbsolute(r *Rules, local string) error {
 func (b *Bundle) OutsideDirs() (dirs []Path) {
 	for _, p := range b.base {
 		info, err := os.Stat(p.Local)
-		isBeside := Leaves(p.Remote) && path.Base(p.Remote) != ".." // and not above
+		isBeside := project.Leaves(p.Remote) && path.Base(p.Remote) != ".." // and not above
 		isRenamed := !b.rules.Project && slices.Contains(b.absolute, p)
 		isOutside := isBeside || isRenamed
 		if err == nil && info.IsDir() && isOutside {
@@ -117,19 +94,19 @@ func (b *Bundle) withOutsideChanges(l *Layout) *Layout {
 func (b *Bundle) places(l *Layout, list *listing) []shellcmd.Place {
 	var outside []Path
 	for _, p := range slices.Concat(b.base, l.Args, l.Extra) {
-		if Leaves(p.Remote) || slices.Contains(b.absolute, p) {
+		if project.Leaves(p.Remote) || slices.Contains(b.absolute, p) {
 			outside = append(outside, p)
 		}
 	}
 	for _, p := range l.Returns {
-		if Leaves(p.Remote) {
+		if project.Leaves(p.Remote) {
 			outside = append(outside, outputDir(p))
 		}
 	}
 	places := b.placesOf(outside, list)
 	if !shellcmd.PlacesFit(places) { // a pattern has matched many files
 		for i, p := range outside {
-			if info, err := os.Stat(p.Local); err == nil && !info.IsDir() && Leaves(p.Remote) {
+			if info, err := os.Stat(p.Local); err == nil && !info.IsDir() && project.Leaves(p.Remote) {
 				outside[i] = Path{path.Dir(p.Local), path.Dir(p.Remote)}
 			}
 		}
@@ -179,7 +156,7 @@ func (b *Bundle) placesOf(outside []Path, list *listing) (places []shellcmd.Plac
 	add(list.name("."), b.dir, b.rules.NamesHome)
 	add(list.name("."), b.rules.Dir, b.rules.NamesHome)
 	for _, p := range outside {
-		if Leaves(p.Remote) {
+		if project.Leaves(p.Remote) {
 			add(list.name(p.Remote), path.Join(b.dir, p.Remote), b.rules.Project)
 		}
 		if IsPlainAbsolute(p.Local) {
@@ -208,4 +185,14 @@ func (p *Packed) Has(name string) bool {
 		}
 	}
 	return p.bundle.shared.isBehindLink(inSet)
+}
+
+func isBelow(name, dir string) bool {
+	_, below := shellcmd.Below(name, dir)
+	return below
+}
+
+func isPresent(local string) bool {
+	_, err := os.Lstat(local)
+	return err == nil
 }

@@ -4,10 +4,10 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"path"
 	"path/filepath"
 	"slices"
-	"strings"
+
+	"github.com/meshnode/meshnode/internal/frontend/project"
 )
 
 // privateKind is a kind of entry that a directory often holds and that its owner rarely means to send. Its
@@ -32,32 +32,18 @@ func privateKindOf(local string, info fs.FileInfo) privateKind {
 	switch name := filepath.Base(local); {
 	case name == ".git":
 		return gitHistory
-	case info.IsDir() && IsEnvironment(local):
+	case info.IsDir() && project.IsEnvironment(local):
 		return environment
-	case !info.IsDir() && IsSecretsFile(name):
+	case !info.IsDir() && project.IsSecretsFile(name):
 		return secretsFile
 	}
 	return ""
 }
 
-// IsSecretsFile reports whether a name is .env, or a variant such as .env.local that is not a template.
-func IsSecretsFile(name string) bool {
-	isTemplate := slices.Contains([]string{".example", ".sample", ".template", ".dist"}, path.Ext(name))
-	return name == ".env" || strings.HasPrefix(name, ".env.") && !isTemplate
-}
-
-// IsEnvironment reports whether a directory is a virtual environment or one of conda.
-func IsEnvironment(dir string) bool {
-	return slices.ContainsFunc([]string{"pyvenv.cfg", "conda-meta"}, func(mark string) bool {
-		_, err := os.Lstat(dir + string(filepath.Separator) + mark)
-		return err == nil
-	})
-}
-
 // warningFor returns the kind of warning that an entry deserves when it is sent, or "". A user who names a private
 // entry means it, but a named environment still fails to work, and a project promises to leave secrets out.
 func (l *listing) warningFor(e entry, isNamed bool) privateKind {
-	if e.inProject && l.project.all { // the scan has decided
+	if e.inProject && l.project.All { // the scan has decided
 		return ""
 	}
 	switch kind := privateKindOf(e.local, e.info); {
@@ -67,11 +53,11 @@ func (l *listing) warningFor(e entry, isNamed bool) privateKind {
 		return ""
 	case kind == environment, kind != "" && !isNamed:
 		return kind
-	case e.link != "", isNamed && l.project == nil, gitRoleOf(e.local) != notInGit:
+	case e.link != "", isNamed && l.project == nil, project.InRepository(e.local):
 		return ""
 	}
 
-	switch isCredential := isEvidentCredential(e.local, e.info); {
+	switch isCredential := project.IsEvidentCredential(e.local, e.info); {
 	case isCredential && isNamed:
 		return namedSecrets
 	case isCredential:
@@ -86,32 +72,11 @@ func (l *listing) warningFor(e entry, isNamed bool) privateKind {
 // says nothing. Neither does that of a program, because chmod 700 is a common way to make one executable.
 func isSingledOut(e entry) bool {
 	isProgram := e.info.Mode()&0o100 != 0
-	if e.info.IsDir() || isProgram || !isOwnerOnly(e.info) {
+	if e.info.IsDir() || isProgram || !project.IsOwnerOnly(e.info) {
 		return false
 	}
 	parent, err := os.Stat(filepath.Dir(e.local))
-	return err == nil && !isOwnerOnly(parent)
-}
-
-// hasStrictUmask reports whether only the owner can read most of the entries of dir that Git does not ignore.
-// Credentials do not count, and the directory itself breaks a tie.
-func hasStrictUmask(dir string, rules ignoreRules) bool {
-	var private, public int
-	entries, _ := os.ReadDir(dir) // the scan reports the error
-	for _, d := range entries {
-		switch info, err := os.Stat(filepath.Join(dir, d.Name())); {
-		case err != nil, rules.gitIgnores(d), d.Name() == BackupDir, isEvidentCredential(filepath.Join(dir, d.Name()), info):
-		case isOwnerOnly(info):
-			private++
-		default:
-			public++
-		}
-	}
-	if private != public {
-		return private > public
-	}
-	info, err := os.Stat(dir)
-	return err == nil && isOwnerOnly(info)
+	return err == nil && !project.IsOwnerOnly(parent)
 }
 
 // warnPrivate warns about an entry that is sent.

@@ -11,7 +11,7 @@ import (
 )
 
 func TestPrivateEntriesAreSentWithAWarning(t *testing.T) {
-	top := project(t, "project/.env", "project/.env.example", "project/.git/HEAD", "project/.venv/pyvenv.cfg",
+	top := enterProject(t, "project/.env", "project/.env.example", "project/.git/HEAD", "project/.venv/pyvenv.cfg",
 		"project/app/.env.local", "project/app/tools/conda-meta/history")
 	quoted := regexp.MustCompile(`including "(.*)",`)
 	for _, c := range []struct {

@@ -13,7 +13,7 @@ import (
 )
 
 func TestLinksToDirectories(t *testing.T) {
-	top := project(t, "project/src/a", "data/x")
+	top := enterProject(t, "project/src/a", "data/x")
 	if err := errors.Join(os.Symlink(top+"/project/src", "inner"), os.Symlink("../data", "outer")); err != nil {
 		t.Fatal(err)
 	}
@@ -34,7 +34,7 @@ func TestLinksToDirectories(t *testing.T) {
 }
 
 func TestProjectIdentityFollowsEditsButNotOutputs(t *testing.T) {
-	top, warning := project(t, "project/lib/module.py"), ""
+	top, warning := enterProject(t, "project/lib/module.py"), ""
 	identity := func(resumes bool, written ...string) string {
 		for _, name := range written {
 			if err := os.WriteFile(name, nil, 0o600); err != nil {
@@ -73,7 +73,7 @@ func TestProjectIdentityFollowsEditsButNotOutputs(t *testing.T) {
 }
 
 func TestProjectReportsFromItsDirectory(t *testing.T) {
-	top := project(t, "project/in", "data/x")
+	top := enterProject(t, "project/in", "data/x")
 	r := Rules{Dir: top + "/project", Project: true, SamePaths: true, Base: []string{"../data"}}
 	b, err := New(bundlefile.NewEncoder(io.Discard), &r, nil, nil)
 	if err != nil {
@@ -100,7 +100,7 @@ func TestProjectReportsFromItsDirectory(t *testing.T) {
 }
 
 func TestProjectIsNeverTheHome(t *testing.T) {
-	top := project(t)
+	top := enterProject(t)
 	t.Setenv("HOME", top+"/project")
 	if _, err := New(bundlefile.NewEncoder(io.Discard), &Rules{Dir: top + "/project", Project: true}, nil, nil); err == nil {
 		t.Error("the home directory was accepted")

@@ -20,7 +20,7 @@ func reftable(refs, logs string) string {
 }
 
 func TestReftablesLoseTheirLogs(t *testing.T) {
-	top := project(t)
+	top := enterProject(t)
 	for table, want := range map[string]string{
 		reftable("refs", "gSECRET"): reftable("refs", ""),
 		reftable("", "gSECRET"):     reftable("", ""),

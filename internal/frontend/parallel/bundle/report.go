@@ -13,6 +13,7 @@ import (
 	"github.com/meshnode/meshnode/internal/base/sorting"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 	"github.com/meshnode/meshnode/internal/frontend/gitignore"
+	"github.com/meshnode/meshnode/internal/frontend/project"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -30,15 +31,15 @@ func (b *Bundle) ProjectNote() string {
 	if p == nil {
 		return ""
 	}
-	note := "sending the project (" + quantity.FormatBytes(p.size) + ")"
-	if p.hasHistory {
+	note := "sending the project (" + quantity.FormatBytes(p.Size) + ")"
+	if p.HasHistory {
 		note += " and its Git history"
 	}
 	note += ", which every member can read"
 	if len(p.named) > 0 {
 		note += "; also sending " + quantity.JoinUpTo(slices.Sorted(maps.Keys(p.named)), ", ", maxNamedOmissions) + ", as named"
 	}
-	if p.unsure && !p.all {
+	if p.Unsure && !p.All {
 		note += "; git cannot read the repository here, so tracked files that match .gitignore are left out too"
 	}
 	return note
@@ -60,7 +61,7 @@ func (b *Bundle) LeftOut() (left protocol.LeftOut) {
 	add := func(kind protocol.OmissionKind, name string) { groups[kind] = append(groups[kind], name) }
 	named := map[string]bool{}
 	for _, base := range b.base {
-		named[FromDir(p.dir, base.Local)] = true
+		named[project.FromDir(p.Dir, base.Local)] = true
 	}
 	for name, kind := range p.reasons {
 		isNamed := p.named[name] || named[name]
@@ -74,11 +75,11 @@ func (b *Bundle) LeftOut() (left protocol.LeftOut) {
 			add(protocol.OmitHome, name)
 		}
 	}
-	if linked := linkedRepository(p.dir); p.hasGitFile() && linked != "" && !b.sends(linked) {
+	if linked := project.LinkedRepository(p.Dir); p.hasGitFile() && linked != "" && !b.sends(linked) {
 		add(protocol.OmitOutside, linked)
 	}
-	if top, found := gitignore.FindTop(p.dir); p.all && found && top != p.dir {
-		add(protocol.OmitRepository, FromDir(p.dir, top))
+	if top, found := gitignore.FindTop(p.Dir); p.All && found && top != p.Dir {
+		add(protocol.OmitRepository, project.FromDir(p.Dir, top))
 	}
 
 	for _, kind := range slices.Sorted(maps.Keys(groups)) {
@@ -89,7 +90,7 @@ func (b *Bundle) LeftOut() (left protocol.LeftOut) {
 }
 
 // hasGitFile reports whether the project's own .git is sent, if there is one.
-func (p *projectFiles) hasGitFile() bool { return !p.omitted[gitDir] || p.named[gitDir] }
+func (p *projectFiles) hasGitFile() bool { return !p.Omits(project.GitDir) || p.named[project.GitDir] }
 
 // outerFirst orders paths by their depth, because the outer ones say more.
 func outerFirst(a, b string) int {
@@ -98,7 +99,7 @@ func outerFirst(a, b string) int {
 
 // sends reports whether a local path is in a named directory or in an environment of the job.
 func (b *Bundle) sends(local string) bool {
-	holds := func(dir string) bool { return isBelow(FromDir(b.dir, local), FromDir(b.dir, dir)) }
+	holds := func(dir string) bool { return isBelow(project.FromDir(b.dir, local), project.FromDir(b.dir, dir)) }
 	isNamed := slices.ContainsFunc(b.base, func(p Path) bool { return holds(p.Local) })
 	return isNamed || slices.ContainsFunc(b.rules.Places, func(p shellcmd.Place) bool { return holds(p.Path) })
 }

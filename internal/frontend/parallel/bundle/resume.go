@@ -53,7 +53,7 @@ func (b *Bundle) projectContext() (context []string, err error) {
 func (b *Bundle) projectInputs() (inputs []string, err error) {
 	list, err := os.ReadFile(b.rules.ProjectList)
 	if !b.rules.Resumes || err != nil {
-		return b.project.files, b.record(os.O_TRUNC, b.project.files...)
+		return b.project.Files, b.record(os.O_TRUNC, b.project.Files...)
 	}
 	known := map[string]bool{}
 	for record := range strings.FieldsFuncSeq(string(list), func(c rune) bool { return c == 0 }) {
@@ -67,7 +67,7 @@ func (b *Bundle) projectInputs() (inputs []string, err error) {
 			inputs = append(inputs, name)
 		}
 	}
-	added := slices.DeleteFunc(slices.Clone(b.project.files), func(name string) bool {
+	added := slices.DeleteFunc(slices.Clone(b.project.Files), func(name string) bool {
 		isPartial, _ := path.Match(partialFile, path.Base(name)) // the pattern is valid
 		return known[name] || isPartial
 	})

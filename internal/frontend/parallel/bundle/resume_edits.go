@@ -7,6 +7,7 @@ import (
 	"path"
 	"syscall"
 
+	"github.com/meshnode/meshnode/internal/frontend/project"
 	"github.com/meshnode/meshnode/internal/sys/filetree"
 )
 
@@ -58,7 +59,7 @@ func (b *Bundle) nameInProject(local string) string {
 	if !path.IsAbs(local) {
 		local = path.Join(b.dir, local)
 	}
-	return FromDir(b.dir, local)
+	return project.FromDir(b.dir, local)
 }
 
 // resumedEdit returns the edit that an earlier run has made to a local path, or to the file that it leads to.
@@ -67,7 +68,7 @@ func (b *Bundle) resumedEdit(local string) (e edit, found bool) {
 		return e, false
 	}
 	if e, found = b.edits.resumed[b.nameInProject(local)]; !found {
-		e, found = b.edits.resumed[FromDir(b.dir, physicalPath(local))]
+		e, found = b.edits.resumed[project.FromDir(b.dir, project.Physical(local))]
 	}
 	return e, found
 }

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
+	"github.com/meshnode/meshnode/internal/frontend/project"
 	"github.com/meshnode/meshnode/internal/sys/filetree"
 )
 
@@ -49,7 +50,7 @@ const OutsidePrefix = "_"
 
 // ReportedName returns the name under which a task reports a path from the working directory dir.
 func ReportedName(dir, name string) string {
-	if Leaves(name) {
+	if project.Leaves(name) {
 		return path.Join(OutsidePrefix, path.Join(dir, name))
 	}
 	return name
@@ -211,7 +212,7 @@ func (p *Packed) SharedFrom(name, local string) bool {
 		return false
 	}
 	e := p.bundle.shared.entries[inSet]
-	return e.info != nil && FromDir(p.bundle.dir, e.local) == FromDir(p.bundle.dir, local)
+	return e.info != nil && project.FromDir(p.bundle.dir, e.local) == project.FromDir(p.bundle.dir, local)
 }
 
 // CameFrom reports whether the command gets a local path under the given name in its directory. That is not so
@@ -251,7 +252,7 @@ func (b *Bundle) Resolve(name string) string {
 	at := "."
 	for element := range strings.SplitSeq(name, "/") {
 		at = path.Join(at, element)
-		for range maxLinks {
+		for range project.MaxLinks {
 			link := b.shared.entries[b.shared.name(at)].link
 			if link == "" {
 				break

@@ -39,7 +39,7 @@ func (l *lister) Glob(string) ([]api.FileInfo, int, error) {
 
 func TestSharedFiles(t *testing.T) {
 	t.Setenv("XDG_CACHE_HOME", t.TempDir())
-	top := project(t, "data/x", "data/y.csv", "data/.env", "project/model/blobs/1", "project/.meshnode-backup/old")
+	top := enterProject(t, "data/x", "data/y.csv", "data/.env", "project/model/blobs/1", "project/.meshnode-backup/old")
 	if err := errors.Join(os.Symlink("blobs/1", "model/weights"), os.Symlink("blobs", "model/current"), os.Symlink("../f", "model/f")); err != nil {
 		t.Fatal(err)
 	}

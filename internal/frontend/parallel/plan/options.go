@@ -62,7 +62,7 @@ type Options struct {
 	EntryPoint bool  // the image's entry point gets the words of each command, which no shell reads
 	Project    bool
 	ProjectAll bool // see bundle.Rules
-	AllowLarge bool // the user agrees to more than bundle.LargeProject
+	AllowLarge bool // the user agrees to more than project.LargeSize
 
 	Given func(flag string) bool // reports whether the user set a flag
 

@@ -1,7 +1,8 @@
-package bundle
+package project
 
 import (
 	"fmt"
+	"io/fs"
 	"os"
 	"path"
 	"regexp"
@@ -12,7 +13,8 @@ import (
 // only the entries and settings that this file lists, which are those that git needs to read the repository.
 
 const (
-	gitDir = ".git"
+	// GitDir is the directory of a repository, or a file that refers to it.
+	GitDir = ".git"
 	// maxGitText bounds a file that is rewritten in memory.
 	maxGitText = 64 << 20
 )
@@ -50,7 +52,7 @@ var (
 
 // gitRoleOf classifies a local path by its place in the nearest repository, which may be that of a submodule.
 func gitRoleOf(local string) gitRole {
-	if !strings.Contains("/"+local, "/"+gitDir+"/") {
+	if !strings.Contains("/"+local, "/"+GitDir+"/") {
 		return notInGit
 	}
 	local = path.Clean(local)
@@ -75,7 +77,7 @@ func gitRoleOf(local string) gitRole {
 }
 
 func isRepository(dir string) bool {
-	if path.Base(dir) == gitDir {
+	if path.Base(dir) == GitDir {
 		return true
 	}
 	has := func(name string) bool { return isPresent(dir + "/" + name) }
@@ -88,41 +90,39 @@ func isPresent(local string) bool {
 	return err == nil
 }
 
-// sanitize replaces the content of a repository's file if that may hold credentials. P may be nil.
-func (p *projectFiles) sanitize(e *entry) error {
-	if p == nil || e.link != "" || e.info.IsDir() {
-		return nil
-	}
-	role := gitRoleOf(e.local)
+// InRepository reports whether a local path is inside the directory of a repository.
+func InRepository(local string) bool { return gitRoleOf(local) != notInGit }
+
+// IsKnownToGit reports whether a path in a repository is one that git needs. The others are never sent.
+func IsKnownToGit(local string) bool { return gitRoleOf(local) != gitUnknown }
+
+// Sanitize returns the text to send instead of a repository's file that may hold credentials, and the settings that
+// it has dropped or changed. The text is nil for any other file.
+func Sanitize(local string, info fs.FileInfo) (text *string, settings []string, err error) {
+	role := gitRoleOf(local)
 	if role != gitConfig && role != gitLog && role != gitTable {
-		return nil
+		return nil, nil, nil
 	}
-	if e.info.Size() > maxGitText {
-		return fmt.Errorf("%q is too large to be checked for credentials; run git gc, or list .git in %s", e.local, IgnoreFile)
+	if info.Size() > maxGitText {
+		return nil, nil, fmt.Errorf("%q is too large to be checked for credentials; run git gc, or list .git in %s", local, IgnoreFile)
 	}
-	content, err := os.ReadFile(e.local)
+	content, err := os.ReadFile(local)
 	if err != nil {
-		return err
+		return nil, nil, err
 	}
 	switch role {
 	case gitTable:
 		table, err := withoutLogs(content)
 		if err != nil {
-			return fmt.Errorf("%q cannot be checked for credentials, because %w; list .git in %s", e.local, err, IgnoreFile)
+			return nil, nil, fmt.Errorf("%q cannot be checked for credentials, because %w; list .git in %s", local, err, IgnoreFile)
 		}
-		e.text = new(string(table))
-		return nil
+		return new(string(table)), nil, nil
 	case gitLog:
-		e.text = new(withoutLogins(string(content)))
-		return nil
+		return new(withoutLogins(string(content))), nil, nil
 	}
 
-	text, changed := sanitizeConfig(string(content))
-	e.text = &text
-	for _, name := range changed {
-		p.gitSettings[name] = true
-	}
-	return nil
+	sanitized, settings := sanitizeConfig(string(content))
+	return &sanitized, settings, nil
 }
 
 func withoutLogins(text string) string {
@@ -160,12 +160,12 @@ func sanitizeConfig(text string) (sanitized string, changed []string) {
 	return out.String(), changed
 }
 
-// linkedRepository returns the .git directory to which the file .git of a work tree or a submodule refers, or "".
-func linkedRepository(dir string) string {
-	target, isLink := strings.CutPrefix(smallText(path.Join(dir, gitDir)), "gitdir: ")
-	top, _, inGitDir := strings.Cut(target, "/"+gitDir+"/")
+// LinkedRepository returns the .git directory to which the file .git of a work tree or a submodule refers, or "".
+func LinkedRepository(dir string) string {
+	target, isLink := strings.CutPrefix(smallText(path.Join(dir, GitDir)), "gitdir: ")
+	top, _, inGitDir := strings.Cut(target, "/"+GitDir+"/")
 	if !isLink || !inGitDir {
 		return ""
 	}
-	return path.Join(top, gitDir)
+	return path.Join(top, GitDir)
 }

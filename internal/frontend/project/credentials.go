@@ -1,4 +1,4 @@
-package bundle
+package project
 
 import (
 	"io/fs"
@@ -51,18 +51,18 @@ var (
 
 // IsCredential reports whether a local entry, or what it links to, looks like a password, a token or a key.
 func IsCredential(local string, info fs.FileInfo) bool {
-	if isEvidentCredential(local, info) {
+	if IsEvidentCredential(local, info) {
 		return true
 	}
 	if _, err := os.Readlink(local); err == nil {
-		return IsCredential(physicalPath(local), info)
+		return IsCredential(Physical(local), info)
 	}
-	mayBeKey := filepath.Ext(local) == "" || isOwnerOnly(info)
+	mayBeKey := filepath.Ext(local) == "" || IsOwnerOnly(info)
 	return mayBeKey && isSmallFile(info) && isKeyOrToken(smallText(local))
 }
 
-// isEvidentCredential is like IsCredential, but reads a file only if its name gives a reason.
-func isEvidentCredential(local string, info fs.FileInfo) bool {
+// IsEvidentCredential is like IsCredential, but reads a file only if its name gives a reason.
+func IsEvidentCredential(local string, info fs.FileInfo) bool {
 	name := strings.ToLower(filepath.Base(local))
 	if isCredentialAs(name, local, info) {
 		return true
@@ -135,7 +135,8 @@ func WithoutURLCredentials(text string) string {
 	})
 }
 
-func isOwnerOnly(info fs.FileInfo) bool { return info.Mode().Perm()&0o044 == 0 }
+// IsOwnerOnly reports whether only its owner can read an entry.
+func IsOwnerOnly(info fs.FileInfo) bool { return info.Mode().Perm()&0o044 == 0 }
 
 func isNodeDir(dir string) bool {
 	return datadir.IsKey(filepath.Join(dir, datadir.Name, datadir.IdentityFile))
@@ -144,19 +145,19 @@ func isNodeDir(dir string) bool {
 // MayHoldCredentials reports whether a local entry is a credential, or a repository that has not been sanitized.
 func MayHoldCredentials(local string) bool {
 	info, err := os.Stat(local)
-	return err == nil && (filepath.Base(local) == gitDir || IsCredential(local, info))
+	return err == nil && (filepath.Base(local) == GitDir || IsCredential(local, info))
 }
 
-// NeverInProject returns a function that reports whether a project in the working directory omits a local entry
+// NeverSent returns a function that reports whether a project in the working directory omits a local entry
 // in either mode. It is true only for the outermost such entries.
-func NeverInProject() (omits func(local string) bool, err error) {
-	dir := physicalPath(".")
+func NeverSent() (omits func(local string) bool, err error) {
+	dir := Physical(".")
 	if HoldsHome(dir) {
 		return func(string) bool { return false }, nil
 	}
-	p, err := scanProject(dir, true, nil)
+	s, err := Select(dir, true, nil)
 	if err != nil {
 		return nil, err
 	}
-	return func(local string) bool { return p.reasons[FromDir(dir, local)] != "" }, nil
+	return func(local string) bool { return s.Reasons[FromDir(dir, local)] != "" }, nil
 }
