@@ -16,9 +16,12 @@ const (
 )
 
 // Bytes is a route that takes a Q and responds with raw content.
-type Bytes[Q any] struct{ Route Route }
+type Bytes[Q any] struct {
+	_     incomparable
+	Route Route
+}
 
-func raw[Q any](pattern string) Bytes[Q] { return Bytes[Q]{Route{Pattern: pattern}} }
+func raw[Q any](pattern string) Bytes[Q] { return Bytes[Q]{Route: Route{Pattern: pattern}} }
 
 // Handle serves the route with f. An error before the first byte becomes an error response. A later
 // error goes in the trailer.
@@ -28,7 +31,11 @@ func (b Bytes[Q]) Handle(mux *http.ServeMux, f func(context.Context, Q, io.Write
 
 // HandleResult is like Handle, for content that may be provisional.
 func (b Bytes[Q]) HandleResult(mux *http.ServeMux, f func(context.Context, Q, io.Writer) (provisional bool, err error)) {
-	handle(mux, b.Route, func(w http.ResponseWriter, r *http.Request, q Q) {
+	b.Route.register(mux, func(w http.ResponseWriter, r *http.Request) {
+		var q Q
+		if !b.Route.accept(w, r, &q) {
+			return
+		}
 		w.Header().Set("Content-Type", "application/octet-stream")
 		w.Header().Set("Trailer", trailerError+", "+trailerProvisional)
 		out := &sink{w: w}

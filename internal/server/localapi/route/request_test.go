@@ -2,6 +2,7 @@ package route
 
 import (
 	"bytes"
+	"context"
 	"net/http"
 	"net/http/httptest"
 	"path/filepath"
@@ -63,7 +64,10 @@ func roundTrip[Q any](t *testing.T, r Route, sent Q, url string) {
 	}
 	var got *Q
 	mux, w := http.NewServeMux(), httptest.NewRecorder()
-	handle(mux, r, func(_ http.ResponseWriter, _ *http.Request, q Q) { got = &q })
+	Action[Q]{Route: r}.Handle(mux, func(_ context.Context, q Q) error {
+		got = &q
+		return nil
+	})
 	mux.ServeHTTP(w, httptest.NewRequest(request.Method, request.URL, request.Body))
 	if !reflect.DeepEqual(got, &sent) {
 		t.Errorf("%s: %+v arrives as %+v; the response is %s", r.Pattern, sent, got, w.Body)

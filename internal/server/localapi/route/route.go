@@ -21,7 +21,7 @@ const (
 
 // Route is the part of a route that does not depend on its types. It also does most of the work, since
 // each package that uses a typed route compiles that type's methods again. For the same reason, the
-// typed routes do not embed it, and its methods with function literals are not inlined into theirs.
+// typed routes do not embed it, and some of its methods must not be inlined into theirs.
 type Route struct {
 	Pattern string // the method and the path, as for http.ServeMux
 	options option
@@ -34,6 +34,9 @@ func newRoute(pattern string, options []option) Route {
 	}
 	return r
 }
+
+// incomparable is a field of the typed routes. It spares the program a comparison function for each of them.
+type incomparable [0]func()
 
 type option int
 
@@ -88,18 +91,16 @@ func (r Route) exchange(ctx context.Context, c Conn, q any, read func(*http.Resp
 	return err
 }
 
-// handle registers a handler that decodes the request and passes it to serve.
-func handle[Q any](mux *http.ServeMux, route Route, serve func(http.ResponseWriter, *http.Request, Q)) {
-	route.register(mux, func(w http.ResponseWriter, r *http.Request) {
-		var q Q
-		if err := route.decode(w, r, &q); err != nil {
-			Fail(w, r, err)
-			return
-		}
-		serve(w, r, q)
-	})
+// accept decodes a request into q. If that fails, it responds with the error and returns false.
+func (r Route) accept(w http.ResponseWriter, req *http.Request, q any) bool {
+	err := r.decode(w, req, q)
+	if err != nil {
+		Fail(w, req, err)
+	}
+	return err == nil
 }
 
+//go:noinline
 func (r Route) register(mux *http.ServeMux, handler http.HandlerFunc) {
 	if r.options&watched != 0 {
 		handler = sse.Repeat(pollInterval, handler)
@@ -108,15 +109,22 @@ func (r Route) register(mux *http.ServeMux, handler http.HandlerFunc) {
 }
 
 // Call is a route that takes a Q and responds with an A.
-type Call[Q, A any] struct{ Route Route }
+type Call[Q, A any] struct {
+	_     incomparable
+	Route Route
+}
 
 func call[Q, A any](pattern string, options ...option) Call[Q, A] {
-	return Call[Q, A]{newRoute(pattern, options)}
+	return Call[Q, A]{Route: newRoute(pattern, options)}
 }
 
 // Handle serves the route with f.
 func (c Call[Q, A]) Handle(mux *http.ServeMux, f func(context.Context, Q) (A, error)) {
-	handle(mux, c.Route, func(w http.ResponseWriter, r *http.Request, q Q) {
+	c.Route.register(mux, func(w http.ResponseWriter, r *http.Request) {
+		var q Q
+		if !c.Route.accept(w, r, &q) {
+			return
+		}
 		a, err := f(r.Context(), q)
 		reply(w, r, &a, err)
 	})
@@ -168,15 +176,22 @@ func (r Route) unmarshal(b []byte, v any) error {
 }
 
 // Action is a route that takes a Q and only succeeds or fails.
-type Action[Q any] struct{ Route Route }
+type Action[Q any] struct {
+	_     incomparable
+	Route Route
+}
 
 func action[Q any](pattern string, options ...option) Action[Q] {
-	return Action[Q]{newRoute(pattern, options)}
+	return Action[Q]{Route: newRoute(pattern, options)}
 }
 
 // Handle serves the route with f.
 func (a Action[Q]) Handle(mux *http.ServeMux, f func(context.Context, Q) error) {
-	handle(mux, a.Route, func(w http.ResponseWriter, r *http.Request, q Q) {
+	a.Route.register(mux, func(w http.ResponseWriter, r *http.Request) {
+		var q Q
+		if !a.Route.accept(w, r, &q) {
+			return
+		}
 		reply(w, r, &None{}, f(r.Context(), q))
 	})
 }

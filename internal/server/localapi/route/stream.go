@@ -34,15 +34,22 @@ type event struct {
 }
 
 // Feed is a route that takes a Q, reports every P at the pace of its client, and ends with an A.
-type Feed[Q, P, A any] struct{ Route Route }
+type Feed[Q, P, A any] struct {
+	_     incomparable
+	Route Route
+}
 
 func feed[Q, P, A any](pattern string, options ...option) Feed[Q, P, A] {
-	return Feed[Q, P, A]{newRoute(pattern, options)}
+	return Feed[Q, P, A]{Route: newRoute(pattern, options)}
 }
 
 // Handle serves the route with f. An error before the first item becomes an error response.
 func (s Feed[Q, P, A]) Handle(mux *http.ServeMux, f func(context.Context, Q, func(P) error) (A, error)) {
-	handle(mux, s.Route, func(w http.ResponseWriter, r *http.Request, q Q) {
+	s.Route.register(mux, func(w http.ResponseWriter, r *http.Request) {
+		var q Q
+		if !s.Route.accept(w, r, &q) {
+			return
+		}
 		s.Route.serveFeed(w, r, func(report func(any) error) (any, error) {
 			return f(r.Context(), q, func(p P) error { return report(p) })
 		})
@@ -110,15 +117,22 @@ func (r Route) unmarshalLast(e event, result any) (err error) {
 }
 
 // Watch is like Feed, but skips to the latest report, so that a slow client never blocks the node.
-type Watch[Q, P, A any] struct{ Route Route }
+type Watch[Q, P, A any] struct {
+	_     incomparable
+	Route Route
+}
 
 func watch[Q, P, A any](pattern string) Watch[Q, P, A] {
-	return Watch[Q, P, A]{Route{Pattern: pattern}}
+	return Watch[Q, P, A]{Route: Route{Pattern: pattern}}
 }
 
 // Handle serves the route with f. It writes at most one report per reportInterval.
 func (s Watch[Q, P, A]) Handle(mux *http.ServeMux, f func(context.Context, Q, func(P)) (A, error)) {
-	handle(mux, s.Route, func(w http.ResponseWriter, r *http.Request, q Q) {
+	s.Route.register(mux, func(w http.ResponseWriter, r *http.Request) {
+		var q Q
+		if !s.Route.accept(w, r, &q) {
+			return
+		}
 		serveWatch(w, r, &q, func(report func(any)) (any, error) {
 			return f(r.Context(), q, func(p P) { report(p) })
 		})
@@ -165,7 +179,10 @@ func serveWatch(w http.ResponseWriter, r *http.Request, q any, work func(report 
 }
 
 // Transfer is a Watch that reports how much of its work is done.
-type Transfer[Q, A any] struct{ Route Route }
+type Transfer[Q, A any] struct {
+	_     incomparable
+	Route Route
+}
 
 type progress struct {
 	Done  int64 `json:"done"`
@@ -173,7 +190,7 @@ type progress struct {
 }
 
 func transfer[Q, A any](pattern string) Transfer[Q, A] {
-	return Transfer[Q, A]{Route{Pattern: pattern}}
+	return Transfer[Q, A]{Route: Route{Pattern: pattern}}
 }
 
 // Handle serves the route with f.

@@ -28,7 +28,11 @@ type Accept func(headers ...string) (conn net.Conn, in *bufio.Reader, err error)
 
 // Handle serves the route with f. An error of f before it calls accept becomes an error response.
 func (u Upgrade[Q]) Handle(mux *http.ServeMux, f func(r *http.Request, q Q, accept Accept) error) {
-	handle(mux, u.Route, func(w http.ResponseWriter, r *http.Request, q Q) {
+	u.Route.register(mux, func(w http.ResponseWriter, r *http.Request) {
+		var q Q
+		if !u.Route.accept(w, r, &q) {
+			return
+		}
 		if !strings.EqualFold(r.Header.Get("Upgrade"), u.Protocol) {
 			Fail(w, r, fmt.Errorf("%w: this route requires the header Upgrade: %s", api.ErrInput, u.Protocol))
 			return
