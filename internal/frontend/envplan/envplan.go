@@ -1,7 +1,7 @@
 // Package envplan decides which environments a job gets, and finds what its script will miss. It reads the
 // script and local files, and asks the machine's module command. See docs/reference/environments.md.
 //
-// [Make] is safe for concurrent use.
+// [Make] is safe for concurrent use, with different listings.
 package envplan
 
 import (
@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/meshnode/meshnode/internal/base/shellword"
+	"github.com/meshnode/meshnode/internal/frontend/project"
 	"github.com/meshnode/meshnode/internal/frontend/shelltext"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -32,6 +33,7 @@ type Request struct {
 	Environ   []string // the submitter's variables
 
 	Require protocol.Require // what the job needs of its workers
+	Listing *project.Listing // has the directories that are sent; may be nil
 }
 
 // Plan says what to send.

@@ -46,7 +46,7 @@ func (p *planner) checkHelpers() {
 		case err != nil:
 		case info.IsDir():
 			if len(queue) < maxSearched && !isEnvironment(path) && !p.holdsHome(path) {
-				queue = append(queue, visibleEntries(path)...)
+				queue = append(queue, p.visibleEntries(path)...)
 			}
 		case info.Size() < maxHelper && helperName.MatchString(filepath.Base(path)):
 			p.checkHelper(shelltext.ReadFile(path))
@@ -80,11 +80,11 @@ func (p *planner) sentRoots() (paths []string) {
 	return paths
 }
 
-func visibleEntries(dir string) (paths []string) {
-	entries, _ := os.ReadDir(dir) // sending it reports the error
+func (p *planner) visibleEntries(dir string) (paths []string) {
+	entries, _ := p.request.Listing.First(dir, maxSearched) // sending it reports the error
 	for _, e := range entries {
-		if !strings.HasPrefix(e.Name(), ".") {
-			paths = append(paths, filepath.Join(dir, e.Name()))
+		if !strings.HasPrefix(e.Name, ".") {
+			paths = append(paths, filepath.Join(dir, e.Name))
 		}
 	}
 	return paths

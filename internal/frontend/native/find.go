@@ -90,7 +90,7 @@ func (j *Job) localPath(dir, name string) string {
 // sendsFrom returns a function that reports whether the job sends an absolute path. It lists the project only if
 // the answer depends on it.
 func (j *Job) sendsFrom(dir string) func(local string) bool {
-	preview := sync.OnceValues(func() (func(string) bool, error) { return project.Preview(dir, j.ProjectAll) })
+	preview := sync.OnceValues(func() (func(string) bool, error) { return new(project.Listing).Preview(dir, j.ProjectAll) })
 	return func(local string) bool {
 		if slices.ContainsFunc(j.Files, func(file string) bool { return covers(absolute(dir, file), local) }) {
 			return true

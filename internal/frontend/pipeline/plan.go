@@ -33,29 +33,40 @@ import (
 // A Slurm script gets the variables it names. Without --file and --project, it sends the entries of the working
 // directory that are not hidden; see package sbatch.
 //
-// Building an environment may create files, such as a lock file or a module with the project's version. Upload
-// therefore lists directories only after that, and selects the files again if there was an environment to build.
+// Plan lists the project, and all checks and the upload use that one listing. But building an environment may create
+// files, such as a lock file or a module with the project's version. After a build, Upload therefore selects the files
+// again, and lists them again if any has changed.
 type Plan struct {
 	Environments envplan.Plan
 	Files        *script.Plan // nil if a file is missing that building the environments may create
 
 	description *Description
+	listing     *project.Listing
 	flags       []string // for the Suggestion
 }
 
 // Plan decides what to send, and reports what the script will miss of its environments. It stores nothing.
 func (p *Steps) Plan(ctx context.Context, d *Description) (Plan, error) {
-	flags, err := p.checkSize(d)
+	listing := new(project.Listing)
+	flags, err := p.checkSize(d, listing)
 	if err != nil {
 		return Plan{}, err
 	}
-	environments, err := p.planEnvironments(ctx, d)
+	if d.Job.Project {
+		if _, err := listing.Select(project.Physical("."), d.Job.ProjectAll, nil); err != nil {
+			return Plan{}, err
+		}
+	}
+	environments, err := p.planEnvironments(ctx, d, listing)
 	if err != nil {
 		return Plan{}, err
 	}
 
-	plan := Plan{Environments: environments, description: d, flags: slices.Concat(flags, d.variables.Flags, environments.Flags)}
-	plan.Files, err = script.NewPlan(d.Job)
+	plan := Plan{Environments: environments, description: d, listing: listing}
+	plan.flags = slices.Concat(flags, d.variables.Flags, environments.Flags)
+	job := d.Job
+	job.Listing = listing
+	plan.Files, err = script.NewPlan(job)
 	mayBeCreated := errors.Is(err, fs.ErrNotExist) && plan.buildsEnvironment()
 	if err != nil && !mayBeCreated {
 		return Plan{}, err
@@ -64,11 +75,11 @@ func (p *Steps) Plan(ctx context.Context, d *Description) (Plan, error) {
 }
 
 // checkSize refuses a project whose size the user has not agreed to. In a dry run, it returns the flag that agrees.
-func (p *Steps) checkSize(d *Description) (flags []string, err error) {
+func (p *Steps) checkSize(d *Description, listing *project.Listing) (flags []string, err error) {
 	if !d.Job.ProjectAll || d.AllowLarge {
 		return nil, nil
 	}
-	err = project.CheckSize()
+	err = listing.CheckSize()
 	if large, ok := errors.AsType[*project.LargeError](err); ok && d.DryRun {
 		p.Notify(FileWarning(large.Error()))
 		return []string{"--allow-large"}, nil
@@ -85,10 +96,12 @@ func (p Plan) filesAfterBuild() (*script.Plan, error) {
 	if !p.buildsEnvironment() {
 		return p.Files, nil
 	}
-	return script.NewPlan(p.description.Job)
+	job := p.description.Job
+	job.Listing = p.listing.Current()
+	return script.NewPlan(job)
 }
 
-func (p *Steps) planEnvironments(ctx context.Context, d *Description) (envplan.Plan, error) {
+func (p *Steps) planEnvironments(ctx context.Context, d *Description, listing *project.Listing) (envplan.Plan, error) {
 	job := &d.Job
 	if !job.IsCommand && !exists(job.Words[0]) {
 		return envplan.Plan{}, nil // script.NewPlan reports it
@@ -96,6 +109,7 @@ func (p *Steps) planEnvironments(ctx context.Context, d *Description) (envplan.P
 	planned, err := PlanEnvironments(ctx, envplan.Request{
 		Source: d.options.PythonEnv, Extra: d.options.ExtraEnvs, Words: job.Words, IsCommand: job.IsCommand, Files: job.Files,
 		Project: job.Project, Slurm: job.Slurm, SamePaths: job.SamePaths(), InImage: job.InImage, Require: job.Spec.Require,
+		Listing: listing,
 	}, p.Notify)
 	if err != nil {
 		return envplan.Plan{}, err

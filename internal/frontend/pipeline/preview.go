@@ -68,6 +68,7 @@ func (p Plan) filesBeforeBuild() (files *script.Plan, warnings []string, err err
 		return p.Files, nil, nil
 	}
 	job := p.description.Job
+	job.Listing = p.listing
 	job.Files = nil
 	for _, file := range p.description.Job.Files {
 		if script.IsAbsent(file) {

@@ -155,7 +155,7 @@ func NeverSent() (omits func(local string) bool, err error) {
 	if HoldsHome(dir) {
 		return func(string) bool { return false }, nil
 	}
-	s, err := Select(dir, true, nil)
+	s, err := new(Listing).Select(dir, true, nil)
 	if err != nil {
 		return nil, err
 	}

@@ -24,13 +24,12 @@ func IsEnvironment(dir string) bool {
 
 // hasStrictUmask reports whether only the owner can read most of the entries of dir that Git does not ignore.
 // Credentials do not count, and the directory itself breaks a tie.
-func hasStrictUmask(dir string, rules ignoreRules) bool {
+func hasStrictUmask(dir string, entries []Entry, rules ignoreRules) bool {
 	var private, public int
-	entries, _ := os.ReadDir(dir) // the scan reports the error
-	for _, d := range entries {
-		switch info, err := os.Stat(filepath.Join(dir, d.Name())); {
-		case err != nil, rules.gitIgnores(d), d.Name() == BackupDir, IsEvidentCredential(filepath.Join(dir, d.Name()), info):
-		case IsOwnerOnly(info):
+	for _, e := range entries {
+		switch {
+		case e.Info == nil, rules.gitIgnores(e), e.Name == BackupDir, IsEvidentCredential(filepath.Join(dir, e.Name), e.Info):
+		case IsOwnerOnly(e.Info):
 			private++
 		default:
 			public++

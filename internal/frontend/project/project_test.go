@@ -24,7 +24,7 @@ func TestStrictUmaskSinglesOutNothing(t *testing.T) {
 		writeFiles(t, mode, map[string]string{".gitignore": "data", "source": "1"})
 		writeFiles(t, 0o644, map[string]string{"unpacked": "1"})
 		writeFiles(t, 0o600, map[string]string{"data": "1", ".netrc": "x"})
-		includes, err := Preview(Physical("."), true)
+		includes, err := new(Listing).Preview(Physical("."), true)
 		if err != nil || includes("data") != isSent || includes(".netrc") {
 			t.Errorf("sources with mode %o: want no .netrc, and the data: %t (%v)", mode, isSent, err)
 		}

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"io/fs"
 	"maps"
 	"os"
 	"path"
@@ -13,7 +12,6 @@ import (
 	"strings"
 
 	"github.com/meshnode/meshnode/internal/base/quantity"
-	"github.com/meshnode/meshnode/internal/data/fileset"
 	"github.com/meshnode/meshnode/internal/frontend/gitignore"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -39,17 +37,27 @@ type Selection struct {
 	// Reasons has the omitted entries that a command may miss.
 	Reasons map[string]protocol.OmissionKind
 
-	omitted     map[string]bool // the outermost entries that are not sent
-	entries     int
-	sizes       map[string]int64 // the parts of Size, by the first elements of their names
-	strictUmask bool             // a mode singles out no entry; see hasStrictUmask
+	omitted map[string]bool  // the outermost entries that are not sent
+	sizes   map[string]int64 // the parts of Size, by the first elements of their names
 }
 
 // Omits reports whether a name is one of the outermost entries that are not sent.
 func (s *Selection) Omits(name string) bool { return s.omitted[name] }
 
-// Select lists the project in dir, which has no links. It leaves out the given local files.
-func Select(dir string, all bool, without []string) (*Selection, error) {
+// selectionKey has the arguments of Select.
+type selectionKey struct {
+	dir     string
+	all     bool
+	without string
+}
+
+// Select lists the project in dir, which has no links, unless it has done so before. It leaves out the given local
+// files.
+func (l *Listing) Select(dir string, all bool, without []string) (*Selection, error) {
+	key := selectionKey{dir, all, strings.Join(without, "\x00")}
+	if s := l.selections[key]; s != nil {
+		return s, nil
+	}
 	if HoldsHome(dir) {
 		return nil, errors.New("--project would send your whole home directory; run it in the directory of the project")
 	}
@@ -62,18 +70,43 @@ func Select(dir string, all bool, without []string) (*Selection, error) {
 	for _, local := range without {
 		s.omitted[FromDir(dir, local)] = true
 	}
-	git, err := gitignore.Open(dir)
-	if err != nil {
+	if err := l.fill(s); err != nil {
 		return nil, err
 	}
-	own, err := gitignore.OpenNamed(dir, IgnoreFile)
+
+	if l.selections == nil {
+		l.selections = map[selectionKey]*Selection{}
+	}
+	l.selections[key] = s
+	return s, nil
+}
+
+// fill scans the directory of a new selection, and remembers the directories that it has read.
+func (l *Listing) fill(s *Selection) error {
+	top, err := l.Entries(s.Dir) // first, because all of them decide about the umask
 	if err != nil {
-		return nil, err
+		return err
+	}
+	git, err := gitignore.Open(s.Dir)
+	if err != nil {
+		return err
+	}
+	own, err := gitignore.OpenNamed(s.Dir, IgnoreFile)
+	if err != nil {
+		return err
 	}
 	s.Unsure = git.MissesTracked()
+
 	rules := ignoreRules{git, own}
-	s.strictUmask = hasStrictUmask(dir, rules)
-	return s, s.scan(".", rules)
+	found := scan{Selection: s, rules: map[string]ignoreRules{".": rules}, dirs: map[string]directory{}}
+	found.strictUmask = hasStrictUmask(s.Dir, top, rules)
+	if err := found.run(top); err != nil {
+		return err
+	}
+	for name, d := range found.dirs {
+		l.dirs[filepath.Join(s.Dir, name)] = d
+	}
+	return nil
 }
 
 // LargeError means that a project exceeds LargeSize.
@@ -88,8 +121,8 @@ func (e *LargeError) Error() string {
 }
 
 // CheckSize returns a *LargeError if --project=all would send more than LargeSize from the working directory.
-func CheckSize() error {
-	s, err := Select(Physical("."), true, nil)
+func (l *Listing) CheckSize() error {
+	s, err := l.Select(Physical("."), true, nil)
 	if err != nil || s.Size <= LargeSize {
 		return err
 	}
@@ -105,8 +138,8 @@ func HoldsHome(dir string) bool {
 
 // Preview returns a function that reports whether a project in dir, which has no links, would include all
 // of a relative path. It returns an error if dir cannot be a project. For all, see Selection.All.
-func Preview(dir string, all bool) (includes func(name string) bool, err error) {
-	s, err := Select(dir, all, nil)
+func (l *Listing) Preview(dir string, all bool) (includes func(name string) bool, err error) {
+	s, err := l.Select(dir, all, nil)
 	if err != nil {
 		return nil, err
 	}
@@ -122,104 +155,4 @@ func Preview(dir string, all bool) (includes func(name string) bool, err error) 
 		}
 		return true
 	}, nil
-}
-
-// ignoreRules apply to the entries of one directory.
-type ignoreRules struct {
-	git *gitignore.Rules // nil if Git ignores the whole directory
-	own *gitignore.Rules // those of IgnoreFile
-}
-
-func (r ignoreRules) gitIgnores(d fs.DirEntry) bool {
-	return r.git == nil || d.Name() == GitDir || r.git.Ignores(d.Name(), d.IsDir())
-}
-
-func (r ignoreRules) enter(d fs.DirEntry) (inner ignoreRules, err error) {
-	if inner.own, err = r.own.Enter(d.Name()); err != nil || r.gitIgnores(d) {
-		return inner, err
-	}
-	inner.git, err = r.git.Enter(d.Name())
-	return inner, err
-}
-
-func (s *Selection) scan(below string, rules ignoreRules) error {
-	entries, err := os.ReadDir(filepath.Join(s.Dir, below))
-	if err != nil {
-		return err
-	}
-	for _, d := range entries {
-		name := path.Join(below, d.Name())
-		info, _ := os.Stat(filepath.Join(s.Dir, name)) // the listing reports a link that leads nowhere
-		role := gitRoleOf(name)
-		isCache := d.Name() == "__pycache__" && rules.gitIgnores(d)
-		isBookkeeping := s.omitted[name] || d.Name() == BackupDir
-		if isCache || isBookkeeping || role == gitUnknown {
-			s.omitted[name] = true
-			continue
-		}
-		if role != notInGit { // a repository with gaps would be corrupt, so no other rule applies
-			s.HasHistory = true
-		} else if reason := s.reasonToOmit(name, d, info, rules); reason != "" {
-			s.omitted[name] = true
-			s.Reasons[name] = reason
-			continue
-		}
-
-		if s.entries++; s.entries > fileset.MaxEntries {
-			return fmt.Errorf("the project has more than %d files; list those that it does not need in %s", fileset.MaxEntries, IgnoreFile)
-		}
-		if !d.IsDir() {
-			s.addFile(name, info, role)
-			continue
-		}
-		inner, err := rules.enter(d)
-		if err == nil {
-			err = s.scan(name, inner)
-		}
-		if err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// reasonToOmit returns "" for an entry that is sent. Its info describes what a link leads to, and is nil if that is
-// missing.
-func (s *Selection) reasonToOmit(name string, d fs.DirEntry, info fs.FileInfo, rules ignoreRules) protocol.OmissionKind {
-	local, isIgnored := filepath.Join(s.Dir, name), rules.gitIgnores(d)
-	switch {
-	case rules.own.Ignores(d.Name(), d.IsDir()):
-		return protocol.OmitExcluded
-	case d.Name() == GitDir && !s.All:
-		return protocol.OmitHistory
-	case info == nil, d.Name() == GitDir:
-	case info.IsDir() && IsEnvironment(local):
-		return protocol.OmitEnvironment
-	case !info.IsDir() && IsSecretsFile(d.Name()):
-		return protocol.OmitCredentials
-	case !isIgnored && !s.All:
-	case info.IsDir() && isNodeDir(local):
-		return protocol.OmitNode
-	case IsEvidentCredential(local, info), s.All && IsCredential(local, info):
-		return protocol.OmitCredentials
-	case isIgnored && IsOwnerOnly(info) && !s.strictUmask:
-		return protocol.OmitOwnerOnly
-	}
-	if isIgnored && !s.All {
-		return protocol.OmitIgnored
-	}
-	return ""
-}
-
-// addFile counts an entry, whose info is as for reasonToOmit.
-func (s *Selection) addFile(name string, info fs.FileInfo, role gitRole) {
-	if info == nil || !info.Mode().IsRegular() {
-		return
-	}
-	top, _, _ := strings.Cut(name, "/")
-	s.Size += info.Size()
-	s.sizes[top] += info.Size()
-	if role == notInGit { // even git status rewrites the others
-		s.Files = append(s.Files, name)
-	}
 }

@@ -30,13 +30,14 @@ type Plan struct {
 	mentions     []shelltext.Mention
 }
 
-// NewPlan checks the paths of a job, and selects its files. It stores nothing. Directories, patterns and the
-// project are listed later, when they are packed.
+// NewPlan checks the paths of a job, and selects its files. It stores nothing. Patterns, and the directories that
+// Options.Listing lacks, are listed later, when they are packed.
 func NewPlan(o Options) (*Plan, error) {
 	dir, physical, err := workingDirs()
 	if err != nil {
 		return nil, err
 	}
+	o.Listing = cmp.Or(o.Listing, new(project.Listing))
 	typed := returnChanges(&o, physical)
 	checkpoints, err := o.addCheckpoint(physical)
 	if err != nil {
@@ -56,6 +57,7 @@ func NewPlan(o Options) (*Plan, error) {
 	p := &Plan{options: o, typedReturns: typed, physical: physical, command: command, mentions: o.mentions()}
 	p.rules = bundle.Rules{Dir: dir, Base: sent.paths, SamePaths: o.SamePaths(), Project: o.Project, ProjectAll: o.ProjectAll}
 	p.rules.Implied = checkpoints
+	p.rules.Listing = o.Listing
 	p.rules.NamesHome = o.Project && slices.ContainsFunc(p.mentions, func(m shelltext.Mention) bool { return startsAtHome(m.Path) })
 	if !o.IsCommand {
 		p.rules.Script = o.Words[0]

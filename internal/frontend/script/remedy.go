@@ -69,7 +69,7 @@ func (j *Job) remedies(needs []need) (unsent []Unsent) {
 	}
 	var includes func(string) bool // set if --project is suggested
 	if slices.ContainsFunc(needs, needsProject) {
-		includes, _ = project.Preview(j.physical, false) // the reason does not change the advice
+		includes, _ = j.options.Listing.Preview(j.physical, false) // the reason does not change the advice
 	}
 	for _, n := range j.outermost(needs) {
 		u, flag := Unsent{Path: path.Clean(n.local)}, "--file "+shellword.Quote(n.local)

@@ -16,6 +16,7 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
+	"github.com/meshnode/meshnode/internal/frontend/project"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -53,6 +54,8 @@ type Options struct {
 	Project bool
 	// ProjectAll also sends what Git ignores and .git, but no credentials. It needs Project.
 	ProjectAll bool
+	// Listing has the directories that the submission has already read. It may be nil.
+	Listing *project.Listing
 	// Slurm means that the script expects a shared file system, and FilesImplied that Files replaces one.
 	Slurm, FilesImplied bool
 	// Checkpoint is the directory in which the program keeps its own checkpoints. It is sent, saved and returned.

@@ -23,7 +23,7 @@ func confirmSize(ctx context.Context, o *plan.Options) error {
 	if !o.ProjectAll || o.AllowLarge {
 		return nil
 	}
-	return submit.ConfirmSize(ctx, project.CheckSize(), os.Stdin, os.Stderr)
+	return submit.ConfirmSize(ctx, new(project.Listing).CheckSize(), os.Stdin, os.Stderr)
 }
 
 // projectVariables returns a job that has only the variables of a project's commands, and a report on them.

@@ -43,6 +43,7 @@ type Bundle struct {
 	reader   localset.Reader
 	dir      string
 	rules    *Rules
+	listed   *project.Listing // the directories of the project and of base
 	base     []Path
 	absolute []Path        // those of base that the user has named by a plain absolute path
 	project  *projectFiles // nil without Rules.Project
@@ -86,6 +87,7 @@ func (p *Packed) Size() int64 {
 // calls warn for each entry of a directory that it cannot send, or that is probably private.
 func New(set bundlefile.Adder, r *Rules, env []string, warn func(string)) (*Bundle, error) {
 	b := &Bundle{set: set, stored: map[string]api.Piece{}, dir: r.Dir, rules: r, warn: warn}
+	b.listed = cmp.Or(r.Listing, new(project.Listing))
 	b.warned, b.own = map[string]bool{}, map[string]entry{}
 	b.skipped, b.private = map[string]bool{}, map[privateKind][]string{}
 	if dir, err := filepath.EvalSymlinks(r.Dir); err == nil { // ".." follows the physical path
@@ -99,11 +101,11 @@ func New(set bundlefile.Adder, r *Rules, env []string, warn func(string)) (*Bund
 		b.script, err = os.Stat(r.Script)
 	}
 	if err == nil && r.Project {
-		selected, err := project.Select(b.dir, r.ProjectAll, r.Omit)
+		selected, err := b.listed.Select(b.dir, r.ProjectAll, r.Omit)
 		if err != nil {
 			return nil, err
 		}
-		b.project = newProjectFiles(selected)
+		b.project = newProjectFiles(selected, b.listed)
 	}
 	if r.Identify {
 		b.sums, b.sentSums = map[string][32]byte{}, map[filetree.Stamp][32]byte{}

@@ -16,6 +16,7 @@ import (
 	"github.com/meshnode/meshnode/internal/data/fileset"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 	"github.com/meshnode/meshnode/internal/frontend/parallel"
+	"github.com/meshnode/meshnode/internal/frontend/project"
 )
 
 // Mode selects the arguments that are sent as files.
@@ -60,6 +61,8 @@ type Rules struct {
 	// Implied are directories below Dir that every command gets, although the user has not asked to send them. Unlike
 	// Base, they are sent without credentials, and without what project.IgnoreFile lists.
 	Implied []string
+	// Listing has the directories that the caller has already read. It may be nil.
+	Listing *project.Listing
 
 	// SamePaths gives the commands places, and lets Base have absolute paths.
 	SamePaths bool

@@ -2,7 +2,6 @@ package bundle
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"io/fs"
 	"maps"
@@ -43,6 +42,9 @@ type listing struct {
 	limit   int           // of the entries
 	links   bool          // links that stay inside a named directory remain links
 	project *projectFiles // nil for none
+	// listed has the directories besides the project's. It is nil for the files of one command, which are read when the
+	// command's turn comes.
+	listed  *project.Listing
 	entries map[string]entry
 	skipped func(local string, mode fs.FileMode)
 	warn    func(local, problem string)
@@ -141,8 +143,9 @@ func errClash(a, b string) error {
 // special files are skipped.
 func (l *listing) addTree(name string, e entry, below string) error {
 	old := l.entries[name]
+	isSamePath := strings.TrimPrefix(old.local, "./") == strings.TrimPrefix(e.local, "./") // an editor may replace a file
 	switch {
-	case old.info != nil && !os.SameFile(old.info, e.info):
+	case old.info != nil && !os.SameFile(old.info, e.info) && !isSamePath:
 		return errClash(old.local, e.local)
 	case old.info != nil && e.link != "", old.link != "": // it is there already
 		return nil
@@ -167,34 +170,36 @@ func (l *listing) addTree(name string, e entry, below string) error {
 	if !e.info.IsDir() || e.link != "" {
 		return refuseKey(e.local) // before any file is read, since those of a running node come and go
 	}
-	children, err := os.ReadDir(e.local)
+	return l.addChildren(name, e, below)
+}
+
+// addChildren adds what is sent of the entries of a directory. Its arguments are those of addTree.
+func (l *listing) addChildren(name string, e entry, below string) error {
+	listed := l.listed
+	if e.inProject {
+		listed = l.project.listed
+	}
+	children, err := listed.Entries(e.local)
 	if err != nil {
 		return err
 	}
-	for _, d := range children {
-		child := entry{local: e.local + string(filepath.Separator) + d.Name()} // Join would resolve ".." lexically
-		child.inProject = e.inProject
-		if e.inProject && l.project.Omits(path.Join(below, d.Name())) {
+
+	for _, c := range children {
+		if e.inProject && l.project.Omits(path.Join(below, c.Name)) {
 			continue
 		}
-		if child.info, err = os.Stat(child.local); err != nil && d.Type()&fs.ModeSymlink == 0 {
-			if errors.Is(err, fs.ErrNotExist) { // it has just been removed
-				continue
-			}
-			return err
-		}
-		if err == nil && d.Type()&fs.ModeSymlink != 0 && !l.followLink(name+"/"+d.Name(), &child, below) {
-			continue
-		}
+		local := e.local + string(filepath.Separator) + c.Name // Join would resolve ".." lexically
+		child := entry{local: local, info: c.Info, inProject: e.inProject}
 		switch {
-		case err != nil:
-			l.skipped(child.local, d.Type())
-		case child.link == "" && !d.IsDir() && !child.info.Mode().IsRegular(): // a device, a pipe or a socket
-			l.skipped(child.local, d.Type())
-		case os.SameFile(child.info, l.bundle) || d.Name() == project.BackupDir: // copying the bundle into itself would never end
+		case c.Info == nil:
+			l.skipped(local, c.Type)
+		case c.Type == fs.ModeSymlink && !l.followLink(name+"/"+c.Name, &child, below):
+		case child.link == "" && !c.IsDir() && !c.Info.Mode().IsRegular(): // a device, a pipe or a socket
+			l.skipped(local, c.Type)
+		case os.SameFile(c.Info, l.bundle) || c.Name == project.BackupDir: // copying the bundle into itself would never end
 		case l.project.withholds(child):
 		default:
-			if err := l.addChild(name+"/"+d.Name(), child, path.Join(below, d.Name()), e.implied); err != nil {
+			if err := l.addChild(name+"/"+c.Name, child, path.Join(below, c.Name), e.implied); err != nil {
 				return err
 			}
 		}

@@ -17,14 +17,17 @@ const maxNamedOmissions = 8
 // projectFiles is a project, and what a bundle has changed about it. Names are relative to the project's directory.
 type projectFiles struct {
 	*project.Selection
-	named map[string]bool // the outermost entries in or among the omitted ones that are sent because the user has named them
+	listed *project.Listing // has the directories of the selection
+	named  map[string]bool  // the outermost entries in or among the omitted ones that are sent because the user has named them
 	// reasons has those of the selection, and what was withheld from named directories.
 	reasons     map[string]protocol.OmissionKind
 	gitSettings map[string]bool // those that were dropped or changed
 }
 
-func newProjectFiles(s *project.Selection) *projectFiles {
-	return &projectFiles{Selection: s, named: map[string]bool{}, reasons: maps.Clone(s.Reasons), gitSettings: map[string]bool{}}
+func newProjectFiles(s *project.Selection, listed *project.Listing) *projectFiles {
+	return &projectFiles{
+		Selection: s, listed: listed, named: map[string]bool{}, reasons: maps.Clone(s.Reasons), gitSettings: map[string]bool{},
+	}
 }
 
 // ignoredLinks returns the ignored links that lead to directories outside the project.

@@ -73,6 +73,7 @@ func (b *Bundle) share(r *Rules) error {
 	}
 	set := b.newListing(workDir(b.dir, b.roots()), fileset.MaxEntries)
 	set.links = true
+	set.listed = b.listed
 	if err := set.addProject(); err != nil {
 		return err
 	}
