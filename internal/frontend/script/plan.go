@@ -16,6 +16,7 @@ import (
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 	"github.com/meshnode/meshnode/internal/frontend/parallel"
 	"github.com/meshnode/meshnode/internal/frontend/parallel/bundle"
+	"github.com/meshnode/meshnode/internal/frontend/project"
 	"github.com/meshnode/meshnode/internal/frontend/shelltext"
 )
 
@@ -29,13 +30,14 @@ type Plan struct {
 	mentions     []shelltext.Mention
 }
 
-// NewPlan checks the paths of a job, and selects its files. It stores nothing. Directories, patterns and the
-// project are listed later, when they are packed.
+// NewPlan checks the paths of a job, and selects its files. It stores nothing. Patterns, and the directories that
+// Options.Listing lacks, are listed later, when they are packed.
 func NewPlan(o Options) (*Plan, error) {
 	dir, physical, err := workingDirs()
 	if err != nil {
 		return nil, err
 	}
+	o.Listing = cmp.Or(o.Listing, new(project.Listing))
 	typed := returnChanges(&o, physical)
 	checkpoints, err := o.addCheckpoint(physical)
 	if err != nil {
@@ -55,6 +57,7 @@ func NewPlan(o Options) (*Plan, error) {
 	p := &Plan{options: o, typedReturns: typed, physical: physical, command: command, mentions: o.mentions()}
 	p.rules = bundle.Rules{Dir: dir, Base: sent.paths, SamePaths: o.SamePaths(), Project: o.Project, ProjectAll: o.ProjectAll}
 	p.rules.Implied = checkpoints
+	p.rules.Listing = o.Listing
 	p.rules.NamesHome = o.Project && slices.ContainsFunc(p.mentions, func(m shelltext.Mention) bool { return startsAtHome(m.Path) })
 	if !o.IsCommand {
 		p.rules.Script = o.Words[0]
@@ -139,7 +142,7 @@ func (s *selection) addScript(local string) (remote string, err error) {
 	if !utf8.ValidString(remote) {
 		return "", fmt.Errorf("the name of the script %q is not valid UTF-8; rename it", remote)
 	}
-	isProjectFile := s.options.Project && !bundle.Leaves(bundle.FromDir(s.physical, local))
+	isProjectFile := s.options.Project && !project.Leaves(project.FromDir(s.physical, local))
 	if strings.HasSuffix(remote, ".py") && !isProjectFile {
 		marked, _ := bundle.Marked(local)
 		for _, module := range siblingModules(marked) {
@@ -159,7 +162,7 @@ func (s *selection) addArguments() {
 		if err != nil || !info.Mode().IsRegular() || path.IsAbs(word) {
 			continue
 		}
-		isWithheld := s.options.ProjectAll && !bundle.Leaves(word) && bundle.IsCredential(word, info)
+		isWithheld := s.options.ProjectAll && !project.Leaves(word) && project.IsCredential(word, info)
 		if !isWithheld {
 			s.addBelowTask(word)
 		}
@@ -168,8 +171,8 @@ func (s *selection) addArguments() {
 
 // addBelowTask selects a path that the task sees under a relative name, and returns that name.
 func (s *selection) addBelowTask(local string) (remote string) {
-	inProject := bundle.FromDir(s.physical, local)
-	if s.options.Project && bundle.IsPlainAbsolute(local) && !bundle.Leaves(inProject) {
+	inProject := project.FromDir(s.physical, local)
+	if s.options.Project && bundle.IsPlainAbsolute(local) && !project.Leaves(inProject) {
 		local = inProject
 	}
 	local, remote = bundle.Marked(local)
