@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/meshnode/meshnode/internal/base/merge"
 	"github.com/meshnode/meshnode/internal/data/fileset"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 )
@@ -96,10 +97,16 @@ func collectEdits(base contents, parts []contents) map[string]edits {
 // addPath adds what remains of a path after its edits. Its directories must have been added.
 func (c contents) addPath(name string, p edits) {
 	hasPlace := !c.common.isBelowFile(name)
-	if len(p.versions) == 0 {
-		if hasPlace && p.copy != nil && !p.removed {
+	isWritten := len(p.versions) > 0
+	// The writers are our side, and the other ranks are theirs. A conflict goes to the writers.
+	sides := merge.Path{OursChanged: isWritten, TheirsChanged: p.removed, Equal: !isWritten && !p.removed}
+	switch sides.Outcome() {
+	case merge.Same:
+		if hasPlace && p.copy != nil {
 			c.common[name] = *p.copy
 		}
+		return
+	case merge.Theirs:
 		return
 	}
 

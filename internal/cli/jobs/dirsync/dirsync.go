@@ -15,6 +15,8 @@ import (
 	"io"
 	"maps"
 	"slices"
+
+	"github.com/meshnode/meshnode/internal/base/merge"
 )
 
 // Base records each name as of the last exchange that concerned it.
@@ -110,7 +112,7 @@ func Connect(dir *Dir, base Base, in io.Reader, out io.Writer) (_ *Pair, err err
 
 // findConflicts lists the names that both sides have changed, unless it does not matter how often that was done.
 func (p *Pair) findConflicts() error {
-	names := p.names(func(name string) bool { return p.ownChanged(name) && p.otherChanged(name) })
+	names := p.namesWith(merge.Conflict)
 	if len(names) == 0 {
 		return nil
 	}
@@ -147,6 +149,15 @@ func (p *Pair) AcceptIdentical() {
 func (p *Pair) ownChanged(name string) bool   { return p.own[name] != p.Base[name].Own }
 func (p *Pair) otherChanged(name string) bool { return p.other[name] != p.Base[name].Other }
 
+// namesWith returns the names that have an outcome, with this side as merge.Ours. Listings have no contents, so the
+// sides count as equal only where neither has changed.
+func (p *Pair) namesWith(outcome merge.Outcome) []string {
+	return p.names(func(name string) bool {
+		own, other := p.ownChanged(name), p.otherChanged(name)
+		return merge.Path{OursChanged: own, TheirsChanged: other, Equal: !own && !other}.Outcome() == outcome
+	})
+}
+
 // names returns the names that either side has or had, in order, as far as keep accepts them.
 func (p *Pair) names(keep func(string) bool) []string {
 	all := slices.Concat(slices.Collect(maps.Keys(p.own)), slices.Collect(maps.Keys(p.other)), slices.Collect(maps.Keys(p.Base)))
@@ -164,7 +175,7 @@ func (p *Pair) agree(name string, own, other Entry) {
 // Pull copies the other side's changes to this one.
 func (p *Pair) Pull() error {
 	var changes []change
-	for _, name := range p.names(func(name string) bool { return p.otherChanged(name) && !p.ownChanged(name) }) {
+	for _, name := range p.namesWith(merge.Theirs) {
 		changes = append(changes, change{Name: name, Old: p.own[name], Remove: !p.other[name].Exists})
 	}
 	if err := p.peer.Encode(request{Send: changes}); err != nil {
@@ -180,7 +191,7 @@ func (p *Pair) Pull() error {
 // Push copies this side's changes to the other.
 func (p *Pair) Push() error {
 	var changes []change
-	for _, name := range p.names(func(name string) bool { return p.ownChanged(name) && !p.otherChanged(name) }) {
+	for _, name := range p.namesWith(merge.Ours) {
 		changes = append(changes, change{Name: name, Old: p.other[name], Remove: !p.own[name].Exists})
 	}
 	return p.push(changes)
