@@ -54,6 +54,18 @@ func TestCheckpointDirectory(t *testing.T) {
 		wantContent(t, filepath.Join(dir, "ckpt", "3"), "3\n")
 	})
 
+	t.Run("a fresh start gets no fetched checkpoint", func(t *testing.T) {
+		dir := t.TempDir()
+		for _, name := range []string{"ckpt/n", "ckpt/step0/w", "verdict"} {
+			write(t, filepath.Join(dir, name), "0")
+		}
+		const script = `echo ckpt/* $(cat ckpt/n ckpt/*/w); rm -r ckpt/step0; mkdir ckpt/step1; printf 1 | tee ckpt/n >ckpt/step1/w; grep -q 1 verdict`
+		a.expect(dir, 1, "", "submit", "--wait", "--project", "--name", "fresh", "--checkpoint", "ckpt", "--", script)
+		write(t, filepath.Join(dir, "verdict"), "1")
+		retry := a.expect(dir, 0, "does not get the failed run's changes", "job", "retry", "--wait", "fresh", "--file", ".")
+		wantText(t, "the retry's files", a.expect(dir, 0, "", "job", "result", retry), "ckpt/n ckpt/step0 00")
+	})
+
 	t.Run("retries replace what came back", func(t *testing.T) {
 		dir := t.TempDir()
 		ckpt := filepath.Join(dir, "ckpt")

@@ -73,6 +73,26 @@ func TestFilesOfAFailedAttemptAreOutdated(t *testing.T) {
 	}
 }
 
+func TestRetryKeepsTheFilesOfASuccessfulCommand(t *testing.T) {
+	d := newDir(t)
+	d.NoteSent(second, Follows{Retries: first}, nil)
+	fetched := Versions{"failed": write(t, d, "failed", "1")}
+	for _, key := range []string{"edited", "untouched"} {
+		version := write(t, d, key, "1")
+		version.Succeeded = true
+		fetched[key] = version
+	}
+	d.NoteFetched(first, fetched)
+	write(t, d, "edited", "2")
+	write(t, d, "failed", "2")
+
+	want := protocol.Overrides{{Job: first, Paths: []string{"edited", "failed"}}, {Job: second, Paths: []string{"edited"}}}
+	got := d.Compare([]protocol.CID{second}, Inputs{"edited": {}, "untouched": {}, "failed": {}})
+	if !reflect.DeepEqual(got.Overrides, want) || len(got.Outdated) > 0 {
+		t.Errorf("got %v", got)
+	}
+}
+
 func TestDamagedRecordIsEmptyOrExact(t *testing.T) {
 	d := newDir(t)
 	want := Inputs{"a": {Size: 1, Modified: 2}, "b/c": {Size: 3, IsLink: true}}

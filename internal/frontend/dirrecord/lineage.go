@@ -3,6 +3,7 @@ package dirrecord
 import (
 	"cmp"
 	"maps"
+	"os"
 	"path/filepath"
 	"slices"
 	"sync"
@@ -42,6 +43,28 @@ func (d Dir) Lineage(jobs []protocol.CID) []protocol.CID {
 	return all
 }
 
+// LeftByFailures returns the versions that are still as the failed commands of a job have left them, in that job or in
+// those that it retries. They are no changes of the user's, unless the user has sent them to the job since.
+func (d Dir) LeftByFailures(job protocol.CID) Versions {
+	sent := d.Sent(job)
+	left := Versions{}
+	for attempts := 0; job.Defined() && attempts < maxLineage; attempts++ {
+		for key, version := range d.Fetched(job) {
+			if _, isKnown := left[key]; !isKnown {
+				left[key] = version
+			}
+		}
+		job = d.follows(job).Retries
+	}
+
+	maps.DeleteFunc(left, func(key string, version Version) bool {
+		info, err := os.Stat(d.Path(key))
+		isInput := err == nil && sent[key] == InputOf(info)
+		return version.Succeeded || isInput || !version.IsAt(d.Path(key))
+	})
+	return left
+}
+
 // Comparison relates the inputs of a new job to what the directory has fetched from that job's dependencies.
 type Comparison struct {
 	// Overrides has the inputs that the user has changed since.
@@ -69,7 +92,7 @@ func (d Dir) Compare(after []protocol.CID, inputs Inputs) Comparison {
 			sentThen = d.Sent(job)
 		}
 
-		var changed []string
+		var changed, kept []string // the latter are among the former, and the retry has returned them again
 		fetched := d.Fetched(job)
 		for _, key := range slices.Sorted(maps.Keys(fetched)) {
 			_, isSent := inputs[key]
@@ -78,16 +101,22 @@ func (d Dir) Compare(after []protocol.CID, inputs Inputs) Comparison {
 			switch {
 			case seen[key] || !matters:
 			case fetched[key].IsAt(d.Path(key)):
-				if wasRetried {
+				if wasRetried && !fetched[key].Succeeded {
 					c.Outdated[retry] = append(c.Outdated[retry], key)
 				}
 			case isSent && isNameable(key) && !d.HasAny(key, allFetched()):
 				changed = append(changed, key)
+				if wasRetried && fetched[key].Succeeded {
+					kept = append(kept, key)
+				}
 			}
 			seen[key] = true
 		}
 		if len(changed) > 0 {
 			c.Overrides = append(c.Overrides, protocol.Override{Job: job, Paths: changed})
+		}
+		if len(kept) > 0 {
+			c.Overrides = append(c.Overrides, protocol.Override{Job: retry, Paths: kept})
 		}
 	}
 	return c

@@ -36,6 +36,9 @@ const NoTask = -1
 type Version struct {
 	Task int               // the index of the command that has returned it, or NoTask
 	Was  *shellcmd.Version // what that command had under the name, or nil
+	New  int               // see shellcmd.File.New
+	// Succeeded means that the command is known to have succeeded. A retry of its job then returns this version too.
+	Succeeded bool
 
 	Removed bool
 	Link    string         // the target of a link

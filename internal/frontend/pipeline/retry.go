@@ -57,6 +57,9 @@ func (p *Steps) PlanRetry(ctx context.Context, job protocol.CID, o RetryOptions)
 		return RetryPlan{}, err
 	}
 	filter.report(p.Notify)
+	if st.Kind() == protocol.KindScript {
+		omitFetched(&spec, job, local, p.Notify)
+	}
 	p.checkReplacements(ctx, spec, st.Require)
 	for _, name := range o.After {
 		awaited, err := p.resolveDependency(ctx, sbatch.Dependency{Job: name, Condition: protocol.AfterSuccess})
