@@ -4,6 +4,7 @@ import (
 	"path"
 	"reflect"
 	"slices"
+	"time"
 
 	"github.com/meshnode/meshnode/internal/base/merge"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
@@ -101,11 +102,20 @@ func (s *Source) inherit(sent []File, overrides protocol.Overrides, workDir stri
 	}
 
 	merged, conflicts := merge.Merge(base, ours, theirs, merge.Theirs)
-	return inheritance{
+	in := inheritance{
 		sent:      s.withoutRemovedDirs(surviving(sent, merged, sentVersion), merged),
 		returned:  surviving(s.Files, merged, returnedVersion),
 		conflicts: conflicts,
 	}
+
+	var changedAt []time.Time // when the submitter wrote each file that is not a dependency's
+	for _, f := range in.sent {
+		if f.IsRegular() && f.Attrs != nil && theirs[f.Name] != sentVersion {
+			changedAt = append(changedAt, f.Attrs.ModTime())
+		}
+	}
+	s.predate(in.returned, changedAt)
+	return in
 }
 
 // overridden returns the names whose returned versions the submitter has seen, and has changed since.

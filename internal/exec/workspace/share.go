@@ -101,6 +101,9 @@ func (d *Dir) unsealed(f File) filetree.Entry {
 	case f.Attrs != nil:
 		e.Mode = f.Attrs.Mode()
 		e.ModTime = f.Attrs.ModTime()
+		if !f.predated.IsZero() {
+			e.ModTime = f.predated
+		}
 	case f.Exec:
 		e.Mode = d.defaultMode(0o755)
 	default:

@@ -10,8 +10,10 @@ import (
 	"path"
 	"path/filepath"
 	"strconv"
+	"time"
 
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
+	"github.com/meshnode/meshnode/protocol"
 )
 
 // indexFile holds the encoded Source. The other files of its directory are named by number, so that the
@@ -23,7 +25,8 @@ type File struct {
 	shellcmd.File
 	Path string // the local path of a regular file's content
 
-	content string // identifies that content, if the path may later have another
+	content  string    // identifies that content, if the path may later have another
+	predated time.Time // unless it is zero, the task sees this time instead of that of Attrs
 }
 
 // Source is a list of files on the local disk, from which tasks' directories are filled. Of two files
@@ -36,6 +39,8 @@ type Source struct {
 	Removed []string
 	// Histories says what the jobs that returned these files did to each path; see Note.
 	Histories map[string]History
+	// Submitted says when those jobs were submitted, as far as that is known.
+	Submitted map[protocol.CID]time.Time
 	// ID tells this source from earlier ones in its directory.
 	ID string
 
