@@ -210,7 +210,10 @@ func editsSurviveSwaps(t *testing.T, a *process) {
 	a.must("job", "wait", job)
 	write(t, filepath.Join(dir, "d", "edited"), "3")
 	write(t, filepath.Join(dir, "f"), "3")
-	a.expect(dir, 1, "kept your version of d and 1 more file", "job", "result", job, "--files", ".")
+	const both = " (changed both here and in the job)"
+	wantText(t, "the dry run", a.expect(dir, 1, "would write 2 files to . (1 new, 1 replaced, 1 removed, 2 conflicts)", "job", "result", job, "--files", ".", "--dry-run"),
+		"conflict  d"+both+"\nreplace   e\nconflict  f"+both+"\nremove    g\nwrite     g/x")
+	a.expect(dir, 1, "kept your version of d, f, which", "job", "result", job, "--files", ".")
 	wantFiles(t, dir, "backup/e/same=1 backup/g=1 backup/returned/d=2 backup/returned/f/x=2 d/edited=3 d/same=1 e=2 f=3 g/x=2")
 }
 

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 
 	"github.com/spf13/cobra"
@@ -12,6 +13,7 @@ import (
 	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/cli/args/resolve"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
+	"github.com/meshnode/meshnode/internal/cli/jobs/receive"
 	"github.com/meshnode/meshnode/internal/cli/jobs/result"
 	"github.com/meshnode/meshnode/internal/cli/jobs/submit"
 	"github.com/meshnode/meshnode/internal/cli/ui/advice"
@@ -73,7 +75,12 @@ or each failed. Ctrl-C stops waiting and leaves the job running.`,
 func newJobResult(a *app) *cobra.Command {
 	var out result.Output
 	fetch := func(x *invocation, job protocol.CID) error {
-		if err := out.Fetch(x.ctx, x.node, job, x.out, os.Stderr); err != nil {
+		var output io.Writer = x.out
+		if x.json || out.DryRun {
+			output = io.Discard
+			out.List = func(changes receive.Changes) error { return printChanges(x, changes) }
+		}
+		if err := out.Fetch(x.ctx, x.node, job, output, os.Stderr); err != nil {
 			return err
 		}
 		x.warnOfRivalFiles(job)
@@ -87,16 +94,22 @@ which is not fully replicated yet, comes with a warning.
 
 For a job of meshnode submit or each, the result is the commands' output in order. While
 the job runs, it is the output of those that have finished. The exit status is 1 if any
-command failed or is unfinished.`,
+command failed or is unfinished.
+
+--files saves the returned files, and says how many have arrived. With --dry-run or --json,
+a list of the files takes the place of the commands' output.`,
 		example: `meshnode job result JOB
 meshnode job result JOB --out counts.txt
 meshnode job result JOB --parts --out counts
 # For a job of each, also save the files that its commands returned.
 meshnode job result JOB --files thumbnails
+# See what that would write, replace and remove in the working directory.
+meshnode job result JOB --files . --dry-run
 # If a task ran twice, fetch the files of the run that does not count.
 meshnode job result JOB --node laptop --files other`,
 		args:     exactly(1, "one job"),
 		verbatim: true,
+		json:     true,
 		run: func(x *invocation) error {
 			switch {
 			case out.Parts && out.Path == "":
@@ -111,6 +124,10 @@ meshnode job result JOB --node laptop --files other`,
 				return x.usagef("--node selects one run, so it cannot be combined with --leftovers or --parts")
 			case out.Force && out.Files == "":
 				return x.usagef("--force applies only to --files")
+			case out.DryRun && (!out.HasLocalFiles() || out.Path != ""):
+				return x.usagef("--dry-run lists what would change in a local directory: name one with --files, and omit --out")
+			case x.json && !out.HasLocalFiles():
+				return x.usagef("--json lists what changes in a local directory: name one with --files")
 			}
 			out.Remote = &x.remote
 			return cmp.Or(out.Check(), out.CheckBucket(x.ctx))
@@ -132,7 +149,15 @@ meshnode job result JOB --node laptop --files other`,
 	cmd.Flags().StringVar(&out.Run, "task", "", "the run of a schedule, by its number (default: the latest); with --node, a task of any job")
 	cmd.Flags().StringVar(&out.Node, "node", "", "take the task's run on this node, even if it does not count; see job runs")
 	cmd.Flags().BoolVar(&out.Force, "force", false, "with --files: replace existing files")
+	cmd.Flags().BoolVar(&out.DryRun, "dry-run", false, "with --files: list what would be written, replaced and removed, and change nothing")
 	return cmd
+}
+
+func printChanges(x *invocation, changes receive.Changes) error {
+	if x.json {
+		return render.JSON(x.out, changes)
+	}
+	return result.PrintChanges(x.out, changes)
 }
 
 func newJobCancel(a *app) *cobra.Command {

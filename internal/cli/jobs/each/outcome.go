@@ -232,6 +232,9 @@ func (r *runner) finish(ctx context.Context, x *outcome) error {
 	if err == nil && !x.unknown() {
 		_, err = r.report(ctx, x.done, to)
 	}
+	if _, failed := x.failed(); !failed {
+		r.files.Memory.NoteSuccess(x.ranIn, x.done.Index)
+	}
 	if err := errors.Join(err, closeFiles(), r.bundle.NoteEdits(r.files.Applied)); err != nil {
 		return fmt.Errorf("printing the result of command %d: %w", x.job.Seq, err)
 	}

@@ -132,7 +132,7 @@ func (r *Receiver) createProtected(f shellcmd.File, to, tag string, entry protec
 		if err != nil {
 			return "", err
 		}
-		return aside, os.MkdirAll(filepath.Dir(aside), 0o777)
+		return aside, r.target().makeDirs(filepath.Dir(aside), 0o777)
 	}
 	return p, nil
 }
@@ -186,7 +186,7 @@ func (r *Receiver) prepareAside(f shellcmd.File, to, aside string) (string, erro
 	if err := r.checkPath(f, to); err != nil {
 		return "", err
 	}
-	if err := makeBackupDir(filepath.Dir(aside)); err != nil {
+	if err := r.makeBackupDir(filepath.Dir(aside)); err != nil {
 		return "", err
 	}
 	return to, r.claim(to)

@@ -40,19 +40,19 @@ func (r *Receiver) unusedBackupDir(now time.Time) string {
 
 // makeBackupDir creates the directory of one Receiver's backups, or its asideDir. It is private, because they
 // may come from a private directory. Its parent serves all users.
-func makeBackupDir(dir string) error {
+func (r *Receiver) makeBackupDir(dir string) error {
 	parent, _ := filepath.Split(strings.TrimSuffix(dir, "/"+asideDir))
-	if err := os.MkdirAll(parent+".", 0o777); err != nil {
+	if err := r.target().makeDirs(parent+".", 0o777); err != nil {
 		return err
 	}
-	hideFromGit(parent)
-	return os.MkdirAll(dir, 0o700)
+	hideFromGit(r.target().place(parent + ".gitignore"))
+	return r.target().makeDirs(dir, 0o700)
 }
 
-// hideFromGit makes Git ignore a directory, whose name ends with a slash. The rules that ignore a file, such as a
+// hideFromGit creates a .gitignore that covers its whole directory. The rules that ignore a file, such as a
 // credential, may not match its backup.
-func hideFromGit(dir string) {
-	file, err := os.OpenFile(dir+".gitignore", os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o666)
+func hideFromGit(gitignore string) {
+	file, err := os.OpenFile(gitignore, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o666)
 	if err != nil { // it exists, or no backup can be made either
 		return
 	}
@@ -96,36 +96,32 @@ func (r *Receiver) backUpIn(backups, file, name string, counted *tally, last *st
 }
 
 // keep gives a file a free name in a directory of backups: the given one, or else that with its modification
-// time. It returns "" if one of those names already has this version. Where it can, it leaves the file in
-// place, so that it is never missing while it is replaced.
+// time. It returns "" if one of those names already has this version.
 func (r *Receiver) keep(file, backups, name string) (string, error) {
-	info, err := os.Lstat(file)
+	info, err := r.lstat(file)
 	if err != nil {
 		return "", err
 	}
-	if err := makeBackupDir(backups); err != nil {
+	if err := r.makeBackupDir(backups); err != nil {
 		return "", err
 	}
 	r.pruneOnce(backups)
 	to := backups + "/" + name
 	dir, base := filepath.Split(to)
-	if err := os.MkdirAll(dir, 0o777); err != nil {
+	if err := r.target().makeDirs(dir, 0o777); err != nil {
 		return "", err
 	}
 	for n := 0; ; n++ {
-		other, err := os.Lstat(to)
+		other, err := r.lstat(to)
 		if errors.Is(err, fs.ErrNotExist) {
 			break
 		} else if err != nil {
 			return "", err
 		}
-		if other.ModTime().Equal(info.ModTime()) && disk.SameContent(file, to) {
+		if other.ModTime().Equal(info.ModTime()) && disk.SameContent(r.current(file), r.current(to)) {
 			return "", nil
 		}
 		to = fmt.Sprintf("%s%s.%d", dir, base[:min(len(base), maxBase)], info.ModTime().UnixNano()+int64(n))
 	}
-	if info.Mode().IsRegular() && os.Link(file, to) == nil {
-		return to, nil
-	}
-	return to, os.Rename(file, to)
+	return to, r.target().save(file, to, info.IsDir())
 }

@@ -16,17 +16,20 @@ const othersBits fs.FileMode = 0o077
 //
 // An existing directory keeps its mode, unless the returned one is private and mayClose is set.
 func (r *Receiver) makeDir(to string, mode fs.FileMode, mayClose bool) error {
-	info, err := os.Lstat(to)
+	info, err := r.lstat(to)
 	if err != nil {
 		parent, _ := filepath.Split(to)
-		if err := os.MkdirAll(parent+".", 0o777); err != nil {
+		if err := r.target().makeDirs(parent+".", 0o777); err != nil {
 			return err
 		}
 	}
 	if err != nil || !info.IsDir() {
-		return os.MkdirAll(to, mode.Perm()|0o700)
+		return r.target().makeDirs(to, mode.Perm()|0o700)
 	}
 
+	if r.isDryRun() {
+		return nil
+	}
 	_, below := r.relative(to)
 	becamePrivate := mode&othersBits == 0 && info.Mode()&othersBits != 0
 	if mayClose && below && becamePrivate {
@@ -43,7 +46,7 @@ func (r *Receiver) openDir(f shellcmd.File, to string, task comparison) error {
 	// A worker also makes those directories private that only lead to an input, and reports them as inputs.
 	wasInput := f.New == 0 && f.Was != nil && f.Was.Folder
 	mayClose := !wasInput && r.Existing != Refuse
-	if info, err := os.Lstat(to); err == nil && task.knows(info) == input {
+	if info, err := r.lstat(to); err == nil && task.knows(info) == input {
 		mayClose = true
 	}
 	return r.makeDir(to, f.Attrs.Mode(), mayClose)

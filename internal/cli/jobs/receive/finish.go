@@ -1,22 +1,18 @@
 package receive
 
 import (
-	"maps"
 	"os"
 	"path/filepath"
-	"slices"
 	"time"
 
+	"github.com/meshnode/meshnode/internal/base/merge"
 	"github.com/meshnode/meshnode/internal/frontend/dirrecord"
 	"github.com/meshnode/meshnode/internal/sys/filetree"
 )
 
-// predateStep separates the times that predateEdits gives. Some file systems count nothing finer.
-const predateStep = time.Microsecond
-
 // Finish must follow the last call of Merge, even after an error. It gives the files their final times, and records them.
 func (r *Receiver) Finish() {
-	if len(r.Memory.arrived) > 0 {
+	if len(r.Memory.arrived) > 0 && !r.isDryRun() {
 		r.predateEdits()
 		r.Memory.save()
 	}
@@ -35,31 +31,26 @@ func (r *Receiver) noteArrival(name string, task comparison, version dirrecord.V
 	if command, ok := task.(*byContent); ok {
 		version.Task = command.Task
 		version.Was = command.had()
+		version.New = command.file.New
 		r.Memory.noteArrival(r.key(name), arrival{command.Job, version})
 	}
 }
 
-// predateEdits makes the files that have arrived older than any edit that their tasks lacked, and keeps their order.
-// Otherwise a program such as make would take them to be up to date.
+// predateEdits makes the files that have arrived older than any edit that their tasks lacked.
 func (r *Receiver) predateEdits() {
 	m := &r.Memory
 	edited, found := m.firstEdit()
 	if !found {
 		return
 	}
-	tooNew := map[int64][]string{} // the keys of such files, by their times
+	times := map[string]time.Time{}
 	for key, a := range m.arrived {
-		if a.Stamp.Modified >= edited.UnixNano() && a.Link == "" && !a.Removed {
-			tooNew[a.Stamp.Modified] = append(tooNew[a.Stamp.Modified], key)
+		if a.Link == "" && !a.Removed {
+			times[key] = time.Unix(0, a.Stamp.Modified)
 		}
 	}
-
-	next := edited
-	for _, modified := range slices.Backward(slices.Sorted(maps.Keys(tooNew))) {
-		next = next.Add(-predateStep)
-		for _, key := range tooNew[modified] {
-			m.setTime(key, next)
-		}
+	for key, t := range merge.Predate(times, edited) {
+		m.setTime(key, t)
 	}
 }
 

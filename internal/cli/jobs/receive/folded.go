@@ -31,7 +31,7 @@ func (r *Receiver) claim(to string) error {
 
 	err := r.names.Add(to)
 	if fold, ok := errors.AsType[*filetree.FoldError](err); ok {
-		if _, gone := os.Lstat(fold.Other); errors.Is(gone, fs.ErrNotExist) {
+		if _, gone := r.lstat(fold.Other); errors.Is(gone, fs.ErrNotExist) {
 			r.names.Remove(fold.Other)
 			return r.names.Add(to)
 		}

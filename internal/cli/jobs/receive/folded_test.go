@@ -44,8 +44,8 @@ func TestFoldedNamesFailAndAreKept(t *testing.T) {
 			second, _ := os.ReadFile(filepath.Join(r.Dir, r.backupDir(), foldedDir+"1", pair[1]))
 			var report strings.Builder
 			r.Report(&report)
-			if string(first) != pair[0] || string(second) != pair[1] || r.Written() != 1 {
-				t.Errorf("%q: the files have %q and %q, and %d count as written", pair, first, second, r.Written())
+			if string(first) != pair[0] || string(second) != pair[1] || r.Changes().Count(Written) != 1 {
+				t.Errorf("%q: the files have %q and %q, and %d count as written", pair, first, second, r.Changes().Count(Written))
 			}
 			if r.Err() == nil || !strings.Contains(report.String(), "are one name on this disk") {
 				t.Errorf("%q: got %v, and the report %q", pair, r.Err(), &report)

@@ -49,12 +49,12 @@ func (r *Receiver) checkPath(f shellcmd.File, to string) error {
 
 // staysInside reports whether a link in dir leads to the returned file that its target names. The worker
 // chose that target.
-func staysInside(f shellcmd.File, dir string) bool {
+func (r *Receiver) staysInside(f shellcmd.File, dir string) bool {
 	if path.IsAbs(f.Link) || f.Link != path.Clean(f.Link) || !filepath.IsLocal(path.Join(path.Dir(f.Name), f.Link)) {
 		return false
 	}
 	for rest := f.Link + "/"; strings.HasPrefix(rest, "../"); rest, dir = rest[len("../"):], filepath.Dir(filepath.Clean(dir)) {
-		if info, err := os.Lstat(filepath.Clean(dir)); err != nil || !info.IsDir() {
+		if info, err := r.lstat(filepath.Clean(dir)); err != nil || !info.IsDir() {
 			return false
 		}
 	}
@@ -71,7 +71,7 @@ func (r *Receiver) follow(link string) string {
 		return link
 	}
 	to := filepath.Join(r.Dir, name)
-	if info, err := os.Lstat(to); err == nil && !info.Mode().IsRegular() {
+	if info, err := r.lstat(to); err == nil && !info.Mode().IsRegular() {
 		return link
 	}
 	return to

@@ -24,6 +24,14 @@ type Memory struct {
 	fetched []dirrecord.Versions
 	earlier map[int]dirrecord.Versions // see fromEarlierAttempts
 	arrived map[string]arrival         // by key
+
+	succeeded map[taskID]bool
+}
+
+// taskID identifies a command, as Sent does.
+type taskID struct {
+	job   protocol.CID
+	index int
 }
 
 // arrival is a change that the Receiver has applied.
@@ -56,6 +64,14 @@ func AfterSending(dir dirrecord.Dir, inputs dirrecord.Inputs, job protocol.CID) 
 		m.attempts = []protocol.CID{job}
 	}
 	return m
+}
+
+// NoteSuccess records that a command has succeeded, so that a retry of its job keeps its files.
+func (m *Memory) NoteSuccess(job protocol.CID, task int) {
+	if m.succeeded == nil {
+		m.succeeded = map[taskID]bool{}
+	}
+	m.succeeded[taskID{job, task}] = true
 }
 
 func (m *Memory) allFetched() []dirrecord.Versions {
@@ -141,6 +157,7 @@ func (m *Memory) save() {
 		if byJob[a.job] == nil {
 			byJob[a.job] = dirrecord.Versions{}
 		}
+		a.Succeeded = m.succeeded[taskID{a.job, a.Task}]
 		byJob[a.job][key] = a.Version
 	}
 	delete(byJob, "")

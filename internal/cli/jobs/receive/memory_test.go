@@ -2,6 +2,7 @@ package receive
 
 import (
 	"errors"
+	"fmt"
 	"io"
 	"os"
 	"path/filepath"
@@ -25,11 +26,16 @@ type project struct {
 	claims
 	t   *testing.T
 	dir string
+
+	existing Existing
+	prepare  func(*Receiver) // if set, it gets the Receiver of each fetch
+	isKilled bool            // a fetch does not get to record anything
+	last     *Receiver
 }
 
 func newProject(t *testing.T) *project {
 	t.Setenv("XDG_STATE_HOME", t.TempDir())
-	p := &project{claims: claims{sent: []string{"in", "other"}, project: true}, t: t, dir: t.TempDir()}
+	p := &project{claims: claims{sent: []string{"in", "other"}, project: true}, t: t, dir: t.TempDir(), existing: Refuse}
 	inputs := dirrecord.Inputs{}
 	for _, name := range p.sent {
 		p.write(name, "mine\n", sentAt)
@@ -59,18 +65,27 @@ func (p *project) write(name, text string, at time.Time) {
 	}
 }
 
-// fetch plays job result for a successful task. Each change is NAME=TEXT, or a NAME that was removed. The files are
-// a second apart. It returns the project's files.
+// fetch plays job result for a successful task. Each change is NAME=TEXT, NAME=>TARGET, or a NAME that was removed.
+// The files are a second apart. It returns the project's files.
 func (p *project) fetch(attempts []protocol.CID, changes ...string) string {
-	r := &Receiver{Dir: p.dir, Existing: Refuse, Memory: Recall(p.dir, attempts)}
+	r := &Receiver{Dir: p.dir, Existing: p.existing, Memory: Recall(p.dir, attempts)}
+	p.last = r
+	if p.prepare != nil {
+		p.prepare(r)
+	}
 	sent := Sent{Job: attempts[0], Inputs: p}
 	create := shellcmd.CreateFunc(func(f shellcmd.File) (io.WriteCloser, error) { return r.Merge(f, filepath.Join(p.dir, f.Name), sent) })
 	for i, change := range changes {
 		name, text, exists := strings.Cut(change, "=")
 		f := shellcmd.File{Name: name, Size: int64(len(text)), Removed: !exists, New: 1}
+		if target, isLink := strings.CutPrefix(text, ">"); isLink {
+			f.Link, f.Size = target, 0
+		}
 		f.Attrs = shellcmd.NewAttrs(0o644, sentAt.Add(time.Hour+time.Duration(i)*time.Second))
 		if original, _ := p.Find(name); original != nil {
 			f.New, f.Was = 0, original.Version
+		} else if original, _ := p.Find(filepath.Dir(name)); original != nil { // a file has become a directory
+			f.Was = original.Version
 		}
 		if err := create.Copy(f, strings.NewReader(text)); err != nil {
 			p.t.Fatal(err)
@@ -79,7 +94,9 @@ func (p *project) fetch(attempts []protocol.CID, changes ...string) string {
 	if err := r.FinishRetry(sent, true); err != nil {
 		p.t.Fatal(err)
 	}
-	r.Finish()
+	if !p.isKilled {
+		r.Finish()
+	}
 
 	var files []string
 	entries, _ := os.ReadDir(p.dir)
@@ -89,6 +106,13 @@ func (p *project) fetch(attempts []protocol.CID, changes ...string) string {
 		}
 	}
 	return strings.Join(files, " ")
+}
+
+// messages returns the report and the error of the last fetch, with paths from the project.
+func (p *project) messages() string {
+	var report strings.Builder
+	p.last.Report(&report)
+	return strings.ReplaceAll(fmt.Sprint(&report, p.last.Err()), p.dir+"/", "")
 }
 
 func (p *project) want(got, want string) {
@@ -129,6 +153,10 @@ func TestRetryUndoesTheFailedAttempt(t *testing.T) {
 	p.want(p.fetch(retry, "out=good"), "edited=fix in=mine other=mine out=good")
 	if exists(filepath.Join(p.dir, "new")) {
 		t.Error("the failed attempt's directory has stayed")
+	}
+
+	if text := p.messages(); !strings.Contains(text, "removed part, new/dir/file, which an earlier attempt left") || strings.Contains(text, "or moved") {
+		t.Errorf("the report is %q", text)
 	}
 }
 

@@ -4,8 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"path/filepath"
-	"strings"
+	"slices"
 	"syscall"
 
 	"github.com/meshnode/meshnode/internal/base/quantity"
@@ -13,20 +12,28 @@ import (
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
 )
 
-// maxNamed bounds the protected entries and the failures that a report names.
-const maxNamed = 5
+const (
+	// maxNamed bounds the protected entries and the failures that a report names.
+	maxNamed = 5
+	// maxListed bounds the files that one message names. Receiver.Changes has all of them.
+	maxListed = 20
+)
 
 const protectionRule = "your repositories, .env files and environments are protected"
 
 // notices collects what the user must learn.
 type notices struct {
+	actions map[string]Action // by clean path
+
 	// These count backups.
-	replaced  tally
+	replaced  tally // a version that the task has seen
+	overruled tally // one that a command has not seen
 	unsent    tally // the command was not given the path
 	conflicts tally // a command's own version, which a local edit keeps from its path
 	deleted   tally // likewise for a local deletion
 	repeated  tally // another task had returned it
 	removed   tally
+	undone    tally // only an earlier attempt had made it
 	older     tally // a task's own version, which a newer one keeps from its path
 
 	// These count changes that were not applied.
@@ -46,16 +53,24 @@ type notices struct {
 	aside         string   // the directory with their versions
 }
 
-// tally counts the cases of one kind, and describes the first.
+// tally counts the cases of one kind, and lists their paths.
 type tally struct {
 	count, shown int
-	name, backup string
+	name, backup string // of the first case, printable
+
+	paths  []string // each once, because the session of a pool never ends
+	listed map[string]bool
 }
 
 func (t *tally) add(name, backup string) {
 	if t.count++; t.count == 1 {
 		t.name = render.Printable(name)
 		t.backup = render.Printable(backup)
+		t.listed = map[string]bool{}
+	}
+	if !t.listed[name] {
+		t.listed[name] = true
+		t.paths = append(t.paths, name)
 	}
 }
 
@@ -67,13 +82,11 @@ func (t *tally) where() string {
 	return t.backup
 }
 
-// names names the first file, and counts the others.
-func (t *tally) names() string {
-	if t.count > 1 {
-		return fmt.Sprintf("%s and %s", t.name, render.Count(t.count-1, "more file"))
-	}
-	return t.name
-}
+// names lists the files, up to a limit.
+func (t *tally) names() string { return render.Printable(quantity.JoinUpTo(t.paths, ", ", maxListed)) }
+
+// isCut reports whether names leaves out a file.
+func (t *tally) isCut() bool { return len(t.paths) > maxListed }
 
 // lines returns a message for each kind that has new cases. With onlyFirst, it leaves out the kinds that it has
 // described before. The noun is what the user calls a task.
@@ -85,14 +98,17 @@ func (n *notices) lines(noun string, onlyFirst bool) (lines []string) {
 		}
 	}
 	add(&n.replaced, "note: a returned file replaced %s; the old version is now %s", n.replaced.name, n.replaced.where())
+	add(&n.overruled, "note: a returned file replaced %s; the old version is now %s", n.overruled.names(), n.overruled.where())
 	add(&n.unsent, "warning: a returned file replaced %s, which was not sent; the old version is now %s; if the %s needs it, add --file %s",
-		n.unsent.name, n.unsent.where(), noun, render.ShellQuote(n.unsent.name))
+		n.unsent.names(), n.unsent.where(), noun, render.ShellQuote(n.unsent.name))
 	add(&n.conflicts, "warning: kept your version of %s, which changed both here and in the job; the job's version is %s",
-		n.conflicts.names(), n.conflicts.backup)
+		n.conflicts.names(), n.conflicts.where())
 	add(&n.deleted, "warning: did not bring back %s, which you have deleted; the job's version is below %s",
 		n.deleted.names(), n.deleted.backup)
 	add(&n.edited, "note: kept your version of %s, which the job returned as it was sent", n.edited.names())
 	add(&n.removed, "note: a %s removed or moved %s; the old version is now %s", noun, n.removed.name, n.removed.where())
+	add(&n.undone, "note: removed %s, which an earlier attempt left and the retry does not have; the old version is now %s",
+		n.undone.names(), n.undone.where())
 	add(&n.absent, "note: a %s removed or moved %s, but there is nothing to remove here, and any other copy remains", noun, n.absent.names())
 	add(&n.kept, "warning: a %s removed or moved %s, but what is here stays, because that may not be the version that it had", noun, n.kept.names())
 	add(&n.linked, "warning: a %s removed or moved %s, but what is here stays, because a symbolic link leads to it", noun, n.linked.names())
@@ -101,7 +117,7 @@ func (n *notices) lines(noun string, onlyFirst bool) (lines []string) {
 	add(&n.stale, "warning: kept %s as an earlier attempt left it, although the retry did not have that version", n.stale.names())
 	add(&n.older, "warning: %s is newer than the version that a %s wrote, which is now %s", n.older.name, noun, n.older.where())
 	add(&n.repeated, "warning: several %ss returned %s; it now has the last one's version, and an earlier one is %s",
-		noun, n.repeated.name, n.repeated.where())
+		noun, n.repeated.names(), n.repeated.where())
 
 	if len(n.withheld) > n.withheldShown {
 		names := quantity.JoinUpTo(n.withheld[n.withheldShown:], ", ", maxNamed)
@@ -112,17 +128,26 @@ func (n *notices) lines(noun string, onlyFirst bool) (lines []string) {
 	return lines
 }
 
-// Report prints a line for each reason for which versions were backed up, or removals were not applied.
+// Report prints a line for each reason for which versions were backed up, or removals were not applied. After a dry
+// run, it prints only the failures, because nothing else has happened.
 func (r *Receiver) Report(w io.Writer) {
+	for _, reason := range r.reasons {
+		fmt.Fprintln(w, "meshnode: "+render.Printable(reason))
+	}
+	if r.isDryRun() {
+		return
+	}
+
 	r.countStrays()
 	for _, line := range r.lines("command", false) {
 		fmt.Fprintln(w, "meshnode: "+line)
 	}
-	for _, reason := range r.reasons {
-		fmt.Fprintln(w, "meshnode: "+render.Printable(reason))
-	}
 	if r.repeated.count > 0 {
 		fmt.Fprintln(w, "hint: commands work on copies, so give each its own output, as in {#}.out")
+	}
+	remaining := []*tally{&r.conflicts, &r.deleted, &r.refused, &r.kept, &r.linked, &r.spared, &r.mixed, &r.stale}
+	if slices.ContainsFunc(remaining, (*tally).isCut) {
+		fmt.Fprintln(w, "hint: list every conflict with: meshnode job result JOB --files DIR --dry-run")
 	}
 }
 
@@ -142,20 +167,12 @@ func (r *Receiver) postpone(name string, err error) error {
 // Failures counts the changes that could not be applied so far.
 func (r *Receiver) Failures() int { return r.failed.count }
 
-// Written counts the files and links that have arrived at their own paths.
-func (r *Receiver) Written() (count int) {
-	for name, info := range r.written {
-		isAside := r.backups != "" && strings.HasPrefix(name, filepath.Join(r.Dir, r.backups)+"/")
-		if info != nil && !isAside {
-			count++
-		}
-	}
-	return count
-}
-
 // Err returns an error if any returned file was not written, because that failed or because of Refuse. Report
 // prints the reasons.
 func (r *Receiver) Err() error {
+	if r.isDryRun() {
+		return r.dryRunError()
+	}
 	if r.failed.count > 0 && r.refused.count > 0 {
 		return fmt.Errorf("could not write %s, and did not replace %s without --force; any other files were written",
 			r.failed.names(), r.refused.names())

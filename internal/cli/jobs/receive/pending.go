@@ -29,6 +29,8 @@ type pendingFile struct {
 	lastBackup *string
 	// redirect, if set, chooses the path once the content is complete. It returns "" if the file is not needed.
 	redirect func() (string, error)
+	// isSame means that makeWay has found the existing version to have the same content.
+	isSame bool
 }
 
 func (p *pendingFile) Write(b []byte) (int, error) {
@@ -68,25 +70,38 @@ func (p *pendingFile) commit() error {
 		}
 		p.to = to
 	}
-	if old, err := os.Lstat(p.to); err == nil {
+	old, err := p.r.lstat(p.to)
+	if err == nil {
 		if replace, err := p.makeWay(old); err != nil || !replace {
 			return err
 		}
 	}
 	info, err := os.Lstat(p.temp)
 	if err == nil {
-		err = os.Rename(p.temp, p.to)
+		err = p.r.target().install(p.temp, p.to)
 	}
 	if err != nil {
 		return err
 	}
 	// The rename has set the change time. Anything else that differs is another program's change.
-	if renamed, err := os.Lstat(p.to); err == nil && filetree.StampOf(info).Resembles(filetree.StampOf(renamed)) {
+	if renamed, err := p.r.lstat(p.to); err == nil && filetree.StampOf(info).Resembles(filetree.StampOf(renamed)) {
 		info = renamed
 	}
 	p.r.record(p.to, info)
+	p.r.noteAction(p.to, p.action(old, info))
 	p.r.noteArrival(p.to, p.task, dirrecord.Version{Link: p.returned.Link, Stamp: filetree.StampOf(info), Sum: p.sum.Sum32()})
 	return nil
+}
+
+// action says what it means that a path has got a new version. The old one may be nil.
+func (p *pendingFile) action(old, now fs.FileInfo) Action {
+	switch {
+	case old == nil:
+		return Written
+	case p.isSame && old.Mode()&0o100 == now.Mode()&0o100: // the other permissions depend on the umask
+		return Unchanged
+	}
+	return Replaced
 }
 
 // isVersion reports whether a file is still the recorded version, which may be nil.
@@ -101,16 +116,18 @@ func (p *pendingFile) makeWay(old fs.FileInfo) (replace bool, err error) {
 		if p.task.knows(old) == unknown && r.Existing != Replace {
 			return false, syscall.EISDIR
 		}
-		return true, r.displace(p.to)
+		return true, r.displace(p.to, &r.replaced)
 	}
 
 	v := p.compare(old)
+	p.isSame = v.same
 	switch decide(v) {
 	case overwrite:
 		return true, nil
 	case backUpFirst:
 		return true, p.backUp(v)
 	case keepLocal:
+		r.noteAction(p.to, Unchanged)
 		if v.local == localEdited {
 			r.edited.add(p.to, "")
 		}
@@ -141,11 +158,11 @@ func (p *pendingFile) compare(old fs.FileInfo) versions {
 	if p.throughLink {
 		v.inDoubt = true
 	}
-	if decide(v) == overwrite {
+	if decide(v) == overwrite && r.Existing != Replace { // after --force, the user learns which files have differed
 		return v
 	}
 
-	v.same = disk.SameContent(p.temp, p.to)
+	v.same = disk.SameContent(p.temp, r.current(p.to))
 	v.inPlace = isWorkingDir(r.Dir)
 	if v.local == localEdited || v.local == localReturned {
 		v.unchanged = p.task.isUnchanged(p.temp)
@@ -185,6 +202,8 @@ func (p *pendingFile) backUp(v versions) error {
 		return r.backUpIn(backups, p.to, p.to, &r.repeated, p.lastBackup)
 	case wasLacking && v.inPlace && isCommand:
 		return r.backUpIn(backups, p.to, p.to, &r.unsent, nil)
+	case v.local.isChange() && isCommand:
+		return r.backUpIn(backups, p.to, p.to, &r.overruled, nil)
 	}
 	return r.backUpIn(backups, p.to, p.to, &r.replaced, nil)
 }

@@ -231,7 +231,7 @@ func TestCommandsOfOneSecondShareNoBackups(t *testing.T) {
 		if name+replacedSuffix <= last+replacedSuffix {
 			t.Errorf("%s follows %s", name, last)
 		}
-		if err := makeBackupDir(filepath.Join(r.Dir, name+suffix)); err != nil {
+		if err := new(Receiver).makeBackupDir(filepath.Join(r.Dir, name+suffix)); err != nil {
 			t.Fatal(err)
 		}
 		last = name

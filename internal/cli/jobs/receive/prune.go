@@ -22,7 +22,7 @@ const (
 
 // pruneOnce calls pruneBefore if such a directory is about to get its first backup.
 func (r *Receiver) pruneOnce(backups string) {
-	if !strings.HasSuffix(backups, replacedSuffix) || r.pruned[backups] {
+	if !strings.HasSuffix(backups, replacedSuffix) || r.pruned[backups] || r.isDryRun() {
 		return
 	}
 	if r.pruned == nil {

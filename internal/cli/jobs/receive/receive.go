@@ -49,6 +49,8 @@ type Receiver struct {
 	Own    bool
 	Memory Memory
 
+	substitute target // nil for the local disk
+
 	written map[string]fs.FileInfo // the latest version that it has written of each path; nil for a removal
 	links   map[string]bool        // those of written that are links
 	backups string                 // their directory below Dir, once it has a name
@@ -114,7 +116,7 @@ func (r *Receiver) isDeletedInput(task *byContent) bool {
 
 // isDeleted reports whether a returned file or link is missing here, although no task has removed it or a parent.
 func (r *Receiver) isDeleted(f shellcmd.File, to string) bool {
-	if _, err := os.Lstat(to); f.Removed || f.Folder || !errors.Is(err, fs.ErrNotExist) {
+	if _, err := r.lstat(to); f.Removed || f.Folder || !errors.Is(err, fs.ErrNotExist) {
 		return false
 	}
 	for name := filepath.Clean(to); name != filepath.Dir(name); name = filepath.Dir(name) {
@@ -144,7 +146,7 @@ func (r *Receiver) create(f shellcmd.File, to string, task *byContent) (*pending
 		return nil, err
 	}
 	if f.Removed {
-		return nil, r.remove(to, task)
+		return nil, r.remove(to, task, &r.removed)
 	}
 	err := r.claim(to)
 	if fold, ok := errors.AsType[*filetree.FoldError](err); ok {
@@ -184,7 +186,7 @@ func (r *Receiver) open(f shellcmd.File, to string, task comparison) (*pendingFi
 // different tags.
 func (r *Receiver) begin(f shellcmd.File, to, tag string, task comparison) (*pendingFile, error) {
 	p := &pendingFile{r: r, to: to, task: task, returned: f, sum: dirrecord.NewSum()}
-	switch info, err := os.Lstat(to); {
+	switch info, err := r.lstat(to); {
 	case err != nil:
 	case info.IsDir() && task.knows(info) == unknown && r.Existing != Replace:
 		return nil, cause.Reword(syscall.EISDIR, fmt.Sprintf("cannot write the returned file %s: it is a directory here", to))
@@ -194,14 +196,14 @@ func (r *Receiver) begin(f shellcmd.File, to, tag string, task comparison) (*pen
 		p.throughLink = p.to != to
 	}
 	dir, base := filepath.Split(p.to)
-	if err := os.MkdirAll(dir+".", 0o777); err != nil {
+	if err := r.target().makeDirs(dir+".", 0o777); err != nil {
 		return nil, err
 	}
 	sum := sha256.Sum256([]byte(base + tag)) // base itself may already have the maximum length
-	p.temp = fmt.Sprintf("%s.meshnode-%x.tmp", dir, sum[:8])
+	p.temp = r.target().place(fmt.Sprintf("%s.meshnode-%x.tmp", dir, sum[:8]))
 	_ = os.Remove(p.temp) // an interrupted run may have left one; creating it reports if it remains
 	if f.Link != "" {
-		if !staysInside(f, dir) {
+		if !r.staysInside(f, dir) {
 			return nil, fmt.Errorf("cannot write the returned link %s: its target %q would lead elsewhere here", to, f.Link)
 		}
 		return p, os.Symlink(f.Link, p.temp)
@@ -215,7 +217,7 @@ func (r *Receiver) begin(f shellcmd.File, to, tag string, task comparison) (*pen
 		mode = 0o777
 	}
 	if command, ok := task.(*byContent); ok && command.had() == nil {
-		mode &= permittedBy(p.to)
+		mode &= permittedBy(r.current(p.to))
 	}
 	var err error
 	p.file, err = os.OpenFile(p.temp, os.O_CREATE|os.O_EXCL|os.O_WRONLY, mode)
@@ -234,9 +236,9 @@ func permittedBy(name string) fs.FileMode {
 }
 
 // remove applies the removal of a file, a link or a directory, if the task has seen the version that is here.
-// A directory stays unless it is empty.
-func (r *Receiver) remove(name string, task comparison) error {
-	info, err := os.Lstat(name)
+// A directory stays unless it is empty. A backup counts in the given tally.
+func (r *Receiver) remove(name string, task comparison, backups *tally) error {
+	info, err := r.lstat(name)
 	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR) {
 		if _, handled := r.written[filepath.Clean(name)]; !handled {
 			r.absent.add(name, "")
@@ -257,16 +259,19 @@ func (r *Receiver) remove(name string, task comparison) error {
 		r.linked.add(name, "")
 		return nil
 	case info.IsDir():
-		if syscall.Rmdir(name) != nil { // it has files that the task never had, or that have changed
+		if r.target().remove(name) != nil { // it has files that the task never had, or that have changed
 			return nil
 		}
 	case known != own:
-		if err := r.backUp(name, name, &r.removed, nil); err != nil {
+		if err := r.backUp(name, name, backups, nil); err != nil {
 			return err
 		}
 	}
-	if err := os.Remove(name); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return err
+	if !info.IsDir() {
+		if err := r.target().remove(name); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+		r.noteAction(name, Removed)
 	}
 	r.record(name, nil)
 	r.noteArrival(name, task, dirrecord.Version{Removed: true})
@@ -290,7 +295,7 @@ func (r *Receiver) record(name string, info fs.FileInfo) {
 // Applied reports whether a path is as r has written or removed it.
 func (r *Receiver) Applied(name string) bool {
 	recorded, handled := r.written[filepath.Clean(name)]
-	now, err := os.Lstat(name)
+	now, err := r.lstat(name)
 	if err != nil || now.IsDir() {
 		return handled && recorded == nil || r.isBelowReturned(name)
 	}

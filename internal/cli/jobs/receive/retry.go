@@ -4,12 +4,10 @@ import (
 	"io"
 	"io/fs"
 	"maps"
-	"os"
 	"path"
 	"path/filepath"
 	"reflect"
 	"slices"
-	"syscall"
 
 	"github.com/meshnode/meshnode/internal/base/merge"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
@@ -41,14 +39,20 @@ func (r *Receiver) undo(sent Sent, key string, left dirrecord.Version) error {
 	to := filepath.Join(r.Dir, key)
 	_, isWritten := r.written[to]
 	isHandled := isWritten || r.reported[to]
-	if isHandled || !filepath.IsLocal(key) || !left.IsAt(to) {
+	if isHandled || !filepath.IsLocal(key) {
+		return nil
+	}
+	entry := r.compare(shellcmd.File{Name: filepath.ToSlash(key)}, to, sent)
+	if !left.IsAt(entry.local()) {
+		if left.Was == nil && !exists(entry.local()) { // a fetch that was killed may have removed only the file
+			r.removeEmptyParents(entry)
+		}
 		return nil
 	}
 	if left.Removed && !r.Memory.wasSent(key) { // the file has never been here
 		return nil
 	}
 
-	entry := r.compare(shellcmd.File{Name: filepath.ToSlash(key)}, to, sent)
 	original := entry.find()
 	var start *shellcmd.Version
 	if original != nil {
@@ -56,7 +60,7 @@ func (r *Receiver) undo(sent Sent, key string, left dirrecord.Version) error {
 	}
 	mayBeInherited := !reflect.DeepEqual(left.Was, start) // only a dependency has that version
 	wasDir := start != nil && start.Folder
-	info, err := os.Lstat(to)
+	info, err := r.lstat(to)
 	switch {
 	case err == nil && (localEntry{entry, info}).isAsSent():
 		return nil
@@ -86,19 +90,33 @@ func (r *Receiver) removeEarlier(entry *byContent) error {
 		r.spared.add(entry.to, "")
 		return nil
 	}
+	if !exists(entry.local()) {
+		return nil
+	}
+	if r.leavesThroughLink(entry.to) {
+		r.stale.add(entry.to, "")
+		return nil
+	}
 	isSuperseded := knowsFunc(func(fs.FileInfo) knowledge { return similar })
-	return r.postpone(entry.to, r.remove(entry.to, isSuperseded))
+	return r.postpone(entry.to, r.remove(entry.to, isSuperseded, &r.undone))
 }
 
 // removeEmptyParents removes the empty directories above an entry that the retry has neither been sent nor returned.
 func (r *Receiver) removeEmptyParents(entry *byContent) {
+	if r.checkPath(entry.file, entry.to) != nil || r.leavesThroughLink(entry.to) {
+		return
+	}
 	for name := range merge.Parents(entry.file.Name) {
 		dir := r.compare(shellcmd.File{Name: name}, filepath.Join(r.Dir, name), entry.Sent)
 		wasSent := dir.find() != nil && dir.original.Equals == nil
 		if wasSent || r.reported[dir.to] || r.protectedPart(dir).kind != unprotected {
 			return
 		}
-		if syscall.Rmdir(dir.to) != nil {
+		info, err := r.lstat(dir.to)
+		if err != nil { // it is already gone
+			continue
+		}
+		if !info.IsDir() || r.target().remove(dir.to) != nil {
 			return
 		}
 	}
@@ -143,7 +161,7 @@ func (r *Receiver) countStrays() {
 }
 
 // isFromEarlierJob reports whether a job that the task retries has returned the version that is here. It reads
-// their reports, so it also knows what was fetched by a release without a Memory.
+// their reports, and so serves a directory whose Memory lacks that version; see Inputs.Earlier.
 func (c *byContent) isFromEarlierJob(info fs.FileInfo) bool {
 	if c.Inputs == nil {
 		return false
@@ -155,7 +173,7 @@ func (c *byContent) isFromEarlierJob(info fs.FileInfo) bool {
 	c.fromEarlier = false
 	for returned := range c.Inputs.Earlier(c.reportedName()) {
 		isUsersLink := isLink(info) && returned.Equals != nil
-		if !isUsersLink && returned.matches(c.to, info) {
+		if !isUsersLink && returned.matches(c.local(), info) {
 			c.fromEarlier = true
 			break
 		}
@@ -169,12 +187,13 @@ type localEntry struct {
 	info fs.FileInfo
 }
 
-func (e localEntry) isAsSent() bool { return e.find() != nil && e.original.matches(e.to, e.info) }
+func (e localEntry) isAsSent() bool { return e.find() != nil && e.original.matches(e.local(), e.info) }
 
 // entries lists what is below c.to, with parents first. It follows no links.
 func (c *byContent) entries() (all []localEntry, err error) {
 	err = filepath.Walk(c.to, func(name string, info fs.FileInfo, err error) error {
-		if err != nil || name == c.to {
+		isOutdated := c.r.current(name) != name // a dry run has already dealt with it
+		if err != nil || name == c.to || isOutdated {
 			return err
 		}
 		rest, _ := filepath.Rel(c.to, name) // it is below

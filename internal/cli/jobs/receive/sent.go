@@ -23,6 +23,7 @@ type Inputs interface {
 	// name nothing, and neither does a directory that holds the working directory.
 	Returns(reported string) bool
 	// Earlier yields the versions of an entry that the task returned in the jobs that it retries, newest first.
+	// It is asked only about a version that the Memory does not know.
 	Earlier(reported string) iter.Seq[*Original]
 	// RetriedCheckpoint returns the reported name of the directory of --checkpoint if the task is a retry, or "".
 	RetriedCheckpoint() string
@@ -105,6 +106,9 @@ func (r *Receiver) compare(f shellcmd.File, to string, sent Sent) *byContent {
 	return &byContent{Sent: sent, r: r, file: f, to: to}
 }
 
+// local returns the path at which the version that is here can be read.
+func (c *byContent) local() string { return c.r.current(c.to) }
+
 func (c *byContent) reportedName() string { return cmp.Or(c.Reported, c.file.Name) }
 
 // had returns the version that the task had, according to its worker. An earlier job may have returned that.
@@ -144,7 +148,7 @@ func (c *byContent) equalsOriginal(info fs.FileInfo) bool {
 	}
 	if !isVersion(c.read, info) {
 		c.read = info
-		c.equal = c.original.Equals(c.to)
+		c.equal = c.original.Equals(c.local())
 	}
 	return c.equal
 }
@@ -173,7 +177,7 @@ func (c *byContent) knowsAsInput(info fs.FileInfo) knowledge {
 		return input
 	case c.equalsOriginal(info):
 		return similar
-	case !looksLike(c.had(), c.to, info):
+	case !looksLike(c.had(), c.local(), info):
 		return unknown
 	case isLink(info):
 		return similar
@@ -189,7 +193,7 @@ func (c *byContent) isEdited() bool {
 	if c.find() == nil {
 		return false
 	}
-	target, err := os.Stat(c.to) // a link may have been sent as the file that it leads to
+	target, err := os.Stat(c.local()) // a link may have been sent as the file that it leads to
 	return err != nil || c.knows(target) == unknown
 }
 

@@ -194,7 +194,7 @@ func (s *session) removeFile(w *writer, q *request, to string) error {
 			return min(known, input)
 		}
 		return known
-	}))
+	}), &s.removed)
 	w.seen[name] = nil
 	return err
 }
@@ -287,6 +287,8 @@ func (s *session) replace(w *writer, name string, p *pendingFile) error {
 
 // setAsideIfOlder moves a job's version of a file to the backups if the one that is here is from a later attempt,
 // or else is newer. A job's outcome then does not depend on the order in which it is collected.
+//
+// That is not the rule of package merge, but the winner of a conflict between writers: the last one, as on a shared disk.
 func (s *session) setAsideIfOlder(w *writer, name string, p *pendingFile, old fs.FileInfo) (outdated bool, err error) {
 	attempt := *w.attempt
 	if author := s.authors[name]; author != nil && author.attempt != nil && author.wrote(name, old) {

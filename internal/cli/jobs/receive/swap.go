@@ -58,7 +58,7 @@ func (r *Receiver) editInTheWay(f shellcmd.File, to string, task *byContent) str
 	}
 	for up, name := range r.newDirs(f, to) {
 		needsDir := up > 0 || f.Folder
-		info, err := os.Lstat(name)
+		info, err := r.lstat(name)
 		if err != nil || info.IsDir() == needsDir || r.Applied(name) {
 			continue
 		}
@@ -138,12 +138,12 @@ func (r *Receiver) createUnswapped(f shellcmd.File, to string) (*pendingFile, er
 func (r *Receiver) clearDirs(f shellcmd.File, to string, task comparison) (isFree bool, err error) {
 	dirs := r.newDirs(f, to)
 	for up := len(dirs) - 1; up > 0 || up == 0 && f.Folder; up-- {
-		info, err := os.Lstat(dirs[up])
+		info, err := r.lstat(dirs[up])
 		if err != nil || info.IsDir() { // creating the entry reports an error
 			continue
 		}
 		isSwapped := up == f.New && f.Was != nil && !f.Was.Folder
-		isKnown := isSwapped && looksLike(f.Was, dirs[up], info)
+		isKnown := isSwapped && looksLike(f.Was, r.current(dirs[up]), info)
 		if up == 0 && task.knows(info) != unknown {
 			isKnown = true
 		}
@@ -154,7 +154,11 @@ func (r *Receiver) clearDirs(f shellcmd.File, to string, task comparison) (isFre
 			r.refused.add(to, "")
 			return false, nil
 		}
-		if err := r.displace(dirs[up]); err != nil {
+		backups := &r.replaced
+		if !isKnown {
+			backups = &r.overruled
+		}
+		if err := r.displace(dirs[up], backups); err != nil {
 			return false, err
 		}
 		r.noteArrival(dirs[up], task, dirrecord.Version{Removed: true})
@@ -163,15 +167,16 @@ func (r *Receiver) clearDirs(f shellcmd.File, to string, task comparison) (isFre
 	return true, nil
 }
 
-// displace moves an entry to the backups, for one of another kind.
-func (r *Receiver) displace(name string) error {
-	if err := r.backUp(name, name, &r.replaced, nil); err != nil {
+// displace moves an entry to the backups, for one of another kind. It counts in the given tally.
+func (r *Receiver) displace(name string, backups *tally) error {
+	if err := r.backUp(name, name, backups, nil); err != nil {
 		return err
 	}
-	if err := os.Remove(name); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if err := r.target().remove(name); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
 	r.record(name, nil)
+	r.noteAction(name, Removed)
 	return nil
 }
 

@@ -7,7 +7,6 @@ import (
 	"io"
 
 	"github.com/meshnode/meshnode/api"
-	"github.com/meshnode/meshnode/internal/base/location"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/jobs/effects"
 	"github.com/meshnode/meshnode/internal/cli/jobs/receive"
@@ -56,9 +55,6 @@ func (o Output) collectCommands(ctx context.Context, c *localapi.Client, st api.
 	r.outside.print(stderr, o.Files)
 	if err != nil {
 		return err
-	}
-	if r.files != nil && !Available(st) {
-		fmt.Fprintf(stderr, "meshnode: wrote %s to %s\n", render.Count(r.files.Written(), "file"), render.Printable(location.Redact(o.Files)))
 	}
 	isAccepted := Available(st) || o.Partial && r.stopped == 0
 	if err := r.summarize(st, stderr); err != nil || isAccepted {
@@ -192,8 +188,14 @@ func (r *reportReader) stream(write func(io.Writer) error, index int) error {
 // read reads one report, and writes its files. Stdout may be nil.
 func (r *reportReader) read(report *bufio.Reader, stdout io.Writer) (*shellcmd.Outcome, error) {
 	end, err := shellcmd.ReadReport(report, shellcmd.Sink{Stdout: stdout, Stderr: &r.lost.Modules, File: r.receive})
-	if err != nil || r.files == nil || !r.isRetry {
+	if err != nil || r.files == nil {
 		return end, err
+	}
+	if !end.Failed() {
+		r.files.Memory.NoteSuccess(r.sent.Job, r.sent.Task)
+	}
+	if !r.isRetry {
+		return end, nil
 	}
 	return end, r.files.FinishRetry(r.sent, !end.Failed())
 }

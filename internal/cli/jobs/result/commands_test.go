@@ -55,8 +55,8 @@ func TestOutsideFilesAreNamed(t *testing.T) {
 	}
 	var note strings.Builder
 	r.outside.print(&note, r.files.Dir)
-	if want := "for 1 file:\n  " + r.files.Dir + "/_/data/x belongs at /data/x\n"; !strings.HasSuffix(note.String(), want) || r.files.Written() != 3 {
-		t.Errorf("wrote %d files, and the note is %q", r.files.Written(), &note)
+	if want := "for 1 file:\n  " + r.files.Dir + "/_/data/x belongs at /data/x\n"; !strings.HasSuffix(note.String(), want) || len(r.files.Changes()) != 3 {
+		t.Errorf("wrote %v, and the note is %q", r.files.Changes(), &note)
 	}
 }
 

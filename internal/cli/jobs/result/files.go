@@ -43,18 +43,45 @@ func (o Output) withReceiver(
 	if o.Force {
 		files.Existing = receive.Replace
 	}
-	if !bundle.InTree(o.Files) && !location.IsRemote(o.Files) {
-		if err := os.MkdirAll(o.Files, 0o777); err != nil {
-			return err
-		}
-		files.Memory = receive.Recall(o.Files, attempts)
-		defer files.Report(stderr)
-		defer files.Finish()
-		if err := fetch(files); err != nil {
-			return err
-		}
-		return files.Err()
+	if !o.HasLocalFiles() {
+		return o.receiveAndUpload(ctx, c, files, stderr, fetch)
 	}
+
+	if o.DryRun {
+		scratch, err := os.MkdirTemp("", "meshnode-files-")
+		if err != nil {
+			return err
+		}
+		defer os.RemoveAll(scratch)
+		files.DryRun(scratch)
+	} else if err := os.MkdirAll(o.Files, 0o777); err != nil {
+		return err
+	}
+	files.Memory = receive.Recall(o.Files, attempts)
+	err = fetch(files)
+	files.Finish()
+	files.Report(stderr)
+
+	changes := files.Changes()
+	if err != nil && len(changes) == 0 {
+		return err
+	}
+	if o.List != nil {
+		err = cmp.Or(err, o.List(changes))
+	}
+	fmt.Fprintln(stderr, "meshnode: "+o.summary(changes))
+	return cmp.Or(err, files.Err())
+}
+
+// HasLocalFiles reports whether o.Files is a local directory, which need not exist.
+func (o Output) HasLocalFiles() bool {
+	return o.Files != "" && !bundle.InTree(o.Files) && !location.IsRemote(o.Files)
+}
+
+// receiveAndUpload is withReceiver for a directory in the shared tree or in a bucket.
+func (o Output) receiveAndUpload(
+	ctx context.Context, c *localapi.Client, files *receive.Receiver, stderr io.Writer, fetch func(*receive.Receiver) error,
+) (err error) {
 	if files.Dir, err = os.MkdirTemp("", "meshnode-files-"); err != nil {
 		return err
 	}
@@ -65,10 +92,17 @@ func (o Output) withReceiver(
 	var report strings.Builder
 	files.Report(&report)
 	fmt.Fprint(stderr, strings.ReplaceAll(report.String(), files.Dir, render.Printable(strings.TrimRight(o.Files, "/"))))
+
 	if location.IsRemote(o.Files) {
-		return cmp.Or(o.uploadFiles(ctx, files.Dir), files.Err())
+		err = o.uploadFiles(ctx, files.Dir)
+	} else {
+		err = o.putFiles(ctx, c, files.Dir)
 	}
-	return cmp.Or(o.putFiles(ctx, c, files.Dir), files.Err())
+	if err != nil {
+		return err
+	}
+	fmt.Fprintln(stderr, "meshnode: "+o.summary(files.Changes()))
+	return files.Err()
 }
 
 // putFiles copies the entries of a local directory to o.Files in the shared tree.
@@ -93,7 +127,7 @@ func createIn(files *receive.Receiver, f shellcmd.File, known receive.Sent) (io.
 }
 
 // fetchLeftovers writes the files that a job's scripts did not return.
-func fetchLeftovers(ctx context.Context, c *localapi.Client, job protocol.CID, files *receive.Receiver, stderr io.Writer) error {
+func fetchLeftovers(ctx context.Context, c *localapi.Client, job protocol.CID, files *receive.Receiver) error {
 	reports, stop := Pipe(func(w io.Writer) error { return route.Leftovers.Call(ctx, c, job, w) })
 	defer stop()
 	count := 0
@@ -115,7 +149,6 @@ func fetchLeftovers(ctx context.Context, c *localapi.Client, job protocol.CID, f
 		case len(dropped) > 0:
 			return fmt.Errorf("fetched %s, but the workers could not keep others, such as %s", render.Count(count, "file"), render.Printable(dropped[0]))
 		}
-		fmt.Fprintf(stderr, "meshnode: fetched %s\n", render.Count(count, "file"))
 		return nil
 	}
 }

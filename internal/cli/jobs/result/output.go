@@ -18,6 +18,7 @@ import (
 	"github.com/meshnode/meshnode/internal/base/shellword"
 	"github.com/meshnode/meshnode/internal/cli/args/pathcheck"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
+	"github.com/meshnode/meshnode/internal/cli/jobs/receive"
 	"github.com/meshnode/meshnode/internal/cli/remote"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/internal/server/localapi"
@@ -38,6 +39,10 @@ type Output struct {
 	// Checkpoint selects the files of a task's newest checkpoint, instead of the result.
 	Checkpoint bool
 	Remote     *remote.Client // needed if Path or Files is a URL
+
+	// The rest needs Files to be local; see HasLocalFiles.
+	DryRun bool                        // Files stays as it is
+	List   func(receive.Changes) error // if set, it gets what has happened in Files, or would have
 }
 
 // PartsIfSlash treats a path that ends in "/" as a new directory of parts.

@@ -42,7 +42,7 @@ func (o Output) Fetch(ctx context.Context, c *localapi.Client, job protocol.CID,
 		return o.fetchCheckpoint(ctx, c, st, stderr)
 	}
 	if o.Leftovers {
-		return o.withReceiver(ctx, c, st, stderr, func(files *receive.Receiver) error { return fetchLeftovers(ctx, c, job, files, stderr) })
+		return o.withReceiver(ctx, c, st, stderr, func(files *receive.Receiver) error { return fetchLeftovers(ctx, c, job, files) })
 	}
 	if o.Node != "" {
 		return o.collectOnNode(ctx, c, st, stdout, stderr)

@@ -16,6 +16,10 @@ import (
 	"github.com/meshnode/meshnode/protocol"
 )
 
+// The record of a directory (package dirrecord) is the source of what it has fetched. This file is the fallback for a
+// directory without one, and is asked only about versions that the record lacks. It is needed because release ae114bf3
+// wrote no records, and replaced the files of earlier attempts on any node. It also covers a directory that was moved.
+
 // attempt is a command as an earlier job ran it. Its report is read when it is first needed.
 type attempt struct {
 	read func() (returned map[string]*receive.Original, before *attempt) // nil once it was called
