@@ -117,6 +117,7 @@ nav:
           - reference/snakemake.md
       - What a job takes along:
           - reference/inputs-and-results.md
+          - reference/protected-files.md
           - reference/projects.md
           - reference/environments.md
           - reference/images.md
