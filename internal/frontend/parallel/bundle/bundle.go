@@ -173,7 +173,9 @@ func (b *Bundle) Pack(e *shellcmd.Command, l *Layout, stdin []byte) (*Packed, er
 	if b.rules.SamePaths {
 		e.Places = b.places(l, list)
 	}
-	if b.project != nil && len(e.Places) > 0 && len(l.Returns) > 0 {
+	isProject := b.project != nil && len(e.Places) > 0
+	hasNeedlessPrefix := list.dir != "" && returnsInside(e)
+	if len(l.Returns) > 0 && (isProject || hasNeedlessPrefix) {
 		b.nameReturns(e)
 	}
 	if len(stdin) > 0 {

@@ -55,7 +55,12 @@ func ReportedName(dir, name string) string {
 	return name
 }
 
-// nameReturns makes a command report its files by their paths from the project, where job result then puts them.
+// returnsInside reports whether a command returns nothing from outside its working directory.
+func returnsInside(e *shellcmd.Command) bool {
+	return !slices.ContainsFunc(e.Returns, func(name string) bool { return !filepath.IsLocal(e.FromWorkDir(name)) })
+}
+
+// nameReturns makes a command report its files by their paths from the working directory, as job result needs them.
 func (b *Bundle) nameReturns(e *shellcmd.Command) {
 	e.ReturnAs = nil
 	for _, name := range e.Returns {
@@ -86,9 +91,10 @@ func (p *Packed) TrueAttrs(f shellcmd.File, name string) *shellcmd.Attrs {
 }
 
 // rename undoes nameReturns. A worker of an earlier release reports the name in the task's directory anyway, and
-// reports neither places nor removals.
+// reports neither places, removals nor origins.
 func (p *Packed) rename(f shellcmd.File) shellcmd.File {
-	if !f.Placed && !f.Removed {
+	hasOrigin := f.New > 0 || f.Was != nil
+	if !f.Placed && !f.Removed && !hasOrigin {
 		return f
 	}
 	f.Name = p.command.NameInTask(f.Name)
