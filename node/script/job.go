@@ -135,6 +135,9 @@ func (j *Job) Fetch(ctx context.Context, dir string) error {
 		if err != nil {
 			return fmt.Errorf("reading the files of task %d: %w", task.Index, err)
 		}
+		if !end.Failed() {
+			files.Memory.NoteSuccess(j.ID, task.Index)
+		}
 		lost.Add(end, nil)
 	}
 	lost.PrintScript(j.messages(), j.ID)

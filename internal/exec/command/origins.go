@@ -26,7 +26,7 @@ func (o *origins) describe(f shellcmd.File, name string) shellcmd.File {
 	}
 	f.New = added
 	f.Was = was
-	return withPlace(o.command, f, name)
+	return withPlace(o.command, o.dir.WithTrueTime(name, f), name)
 }
 
 // withPlace adds to a returned file where the command has seen the entry of that name.

@@ -9,6 +9,7 @@ import (
 	"io/fs"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
@@ -34,7 +35,9 @@ func (s *Service) Returned(ctx context.Context, w task.Work, partial bool, to *w
 		return task.ErrPartial
 	}
 
+	to.Submitted = map[protocol.CID]time.Time{}
 	for _, a := range in.order {
+		to.Submitted[a.id] = a.submitted
 		switch err := in.extract(ctx, a); {
 		case errors.As(err, new(*fs.PathError)): // of this node's disk
 			return err

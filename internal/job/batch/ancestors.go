@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
@@ -23,6 +24,8 @@ type ancestor struct {
 	holders []peer.ID      // the nodes that probably have the reports
 	ended   bool
 	end     ending // valid if ended
+
+	submitted time.Time // zero if only its reports were kept
 }
 
 // ending says how an ancestor has ended. The zero value is a success.
@@ -165,6 +168,7 @@ func (s *Service) readAncestor(ctx context.Context, st protocol.JobState, ended 
 		return nil, err
 	}
 	a.after = s.endedDependencies(ctx, j)
+	a.submitted = j.manifest.Created
 	if !ended {
 		return a, nil
 	}

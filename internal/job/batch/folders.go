@@ -32,7 +32,10 @@ func (e *edit) replaceFolders(c *shellcmd.Command, shared map[string]fileset.Ent
 		}
 	}
 	for name, target := range spec.Links {
-		wanted[path.Clean(name)] = shellcmd.File{Link: target}
+		name = path.Clean(name)
+		if old, exists := shared[name]; target != "" || exists && old.IsRegular() { // no target keeps the job's file
+			wanted[name] = shellcmd.File{Link: target}
+		}
 	}
 	for name := range e.files {
 		wanted[name] = shellcmd.File{Attrs: shellcmd.NewAttrs(0o644, now)}

@@ -194,6 +194,8 @@ func (w *waiter) finish(ctx context.Context, d api.TaskDone) error {
 		if w.first == nil || end.Seq < w.first.Seq {
 			w.first = end
 		}
+	} else {
+		w.files.Memory.NoteSuccess(w.id, d.Index)
 	}
 	return nil
 }
