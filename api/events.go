@@ -21,6 +21,7 @@ const (
 	EventRunSkipped   MeshEventKind = "run-skipped"
 	EventRunsMissed   MeshEventKind = "runs-missed" // their schedule dropped them before this node saw them
 	EventCrashLoop    MeshEventKind = "crash-loop"
+	EventNoReplicas   MeshEventKind = "no-replicas"
 	EventNodeLost     MeshEventKind = "node-lost"
 	EventNodeStopped  MeshEventKind = "node-stopped" // it announced its departure
 	EventNodeAway     MeshEventKind = "node-away"    // it is portable
@@ -34,6 +35,7 @@ func MeshEventKinds() []MeshEventKind {
 	return []MeshEventKind{
 		EventJobSucceeded, EventJobFailed, EventJobCancelled, EventRunSucceeded, EventRunFailed, EventRunSkipped, EventRunsMissed,
 		EventCrashLoop, EventNodeLost, EventNodeStopped, EventNodeAway, EventNodeOffline, EventCutOff, EventTooFewCopies,
+		EventNoReplicas,
 	}
 }
 
@@ -42,7 +44,7 @@ type MeshEvent struct {
 	// ID is unique, and the same when a delivery is repeated. All nodes agree on it for the end of a job or run.
 	ID   string        `json:"id"`
 	Kind MeshEventKind `json:"kind"`
-	// Time is when a job ended, a run was scheduled or a crash loop began. Otherwise it is when this node noticed.
+	// Time is when a job ended, a run was scheduled or a service's trouble began. Otherwise it is when this node noticed.
 	Time time.Time `json:"time"`
 	Text string    `json:"text"`           // for people
 	Name string    `json:"name,omitempty"` // of the job, or else of the node

@@ -114,6 +114,8 @@ type JobStatus struct {
 	TakenOver bool `json:"taken_over,omitempty"`
 	// Preempted counts the runs that gave way to other work, among the job's latest interrupted runs.
 	Preempted int `json:"preempted,omitempty"`
+	// PreemptedBy is the job to which the latest of those runs gave way, if that is known.
+	PreemptedBy protocol.CID `json:"preempted_by,omitempty"`
 	// Rivals counts the ended runs that do not count, because another run of their task was preferred.
 	Rivals int `json:"rivals,omitempty"`
 	// Reopened says why a failure in the job was voided, if one was.

@@ -52,8 +52,10 @@ func (n Needs) Bounded() bool {
 	return len(n.Name) <= MaxName && labelsBounded(n.Labels) && labelsBounded(n.Nodes)
 }
 
-func labelsBounded(labels []string) bool {
-	return len(labels) <= MaxLabels && !slices.ContainsFunc(labels, func(l string) bool { return l == "" || len(l) > MaxName })
+func labelsBounded(labels []string) bool { return labelsWithin(labels, MaxLabels) }
+
+func labelsWithin(labels []string, limit int) bool {
+	return len(labels) <= limit && !slices.ContainsFunc(labels, func(l string) bool { return l == "" || len(l) > MaxName })
 }
 
 func (m *Bid) bounded() bool {
@@ -109,6 +111,9 @@ func (m *Ping) bounded() bool {
 		n += 1 + len(c.Tasks)
 		tasksBounded := inRange(c.Running, 0, len(c.Tasks)) && keysBounded(c.Tasks)
 		if !c.Job.Defined() || !tasksBounded || !ReplicasBounded(c.Replicas) || len(c.Generations) > c.Running {
+			return false
+		}
+		if len(c.Unstarted) > len(c.Tasks) || !keysBounded(c.Unstarted) {
 			return false
 		}
 	}

@@ -214,6 +214,8 @@ type Interruption struct {
 	Superseded bool `cbor:"5,keyasint,omitempty"`
 	// Preempted means that the run gave way to other work; see Policy.Preemptible.
 	Preempted bool `cbor:"130,keyasint,omitempty"`
+	// PreemptedBy is the job that needed the room. It is empty for a pool, and for a shortage of memory.
+	PreemptedBy CID `cbor:"160,keyasint,omitzero"`
 }
 
 // SignFact sets f.By from the key and signs f. The fact's text may quote arbitrary program output,

@@ -110,6 +110,8 @@ type JobState struct {
 	Preparing []Preparation `cbor:"100,keyasint,omitempty"`
 	// Preempted counts the runs that gave way to other work, among the interrupted runs that the ledger keeps.
 	Preempted int `cbor:"130,keyasint,omitempty"`
+	// PreemptedBy is the job to which the latest of those runs gave way, if that is known.
+	PreemptedBy CID `cbor:"160,keyasint,omitzero"`
 }
 
 // LiveRun is a run that has not ended, as far as a coordinator knows.

@@ -43,6 +43,10 @@ type Timeouts struct {
 	Takeover time.Duration // how long a new coordinator merges ledgers and collects claims
 }
 
+// UnstartedTTL is the lifetime of the claim on a script that has not started; see Claim.Unstarted. No work is lost
+// with such a claim, but it still outlasts a stall, because other scripts may have been stopped for it.
+const UnstartedTTL = 15 * time.Second
+
 // Retention says which results of its tasks a job keeps.
 type Retention uint8
 

@@ -15,7 +15,7 @@ type Level int
 // The levels. A feature that a node of an earlier level would get wrong needs a new one, or the current one if no
 // release has that yet.
 const (
-	// levelLabeled is that of the releases that have a label for each feature instead; see labeledFeatures.
+	// levelLabeled is that of the releases that have a label for each feature instead; see features.
 	levelLabeled Level = 1
 	// LevelOverrides is that of the nodes that obey Manifest.Overrides.
 	LevelOverrides Level = 2
@@ -23,11 +23,6 @@ const (
 	// CurrentLevel is that of this release.
 	CurrentLevel = LevelOverrides
 )
-
-// labeledFeatures are the features of levelLabeled, the newest first. Earlier releases have only the last few.
-var labeledFeatures = []string{
-	LabelPreemption, LabelCheckpoints, LabelSchedules, LabelSealedEnv, LabelPlaces, LabelEnvironments, LabelFileSets, LabelResident,
-}
 
 // Label returns the label that a job requires in order to run only on nodes of at least this level.
 func (l Level) Label() string { return "meshnode/level-" + strconv.Itoa(int(l)) }
@@ -37,5 +32,10 @@ func (l Level) Labels() (labels []string) {
 	for ; l > levelLabeled; l-- {
 		labels = append(labels, l.Label())
 	}
-	return slices.Concat(labels, labeledFeatures)
+	for _, f := range slices.Backward(features[:]) {
+		if f.label != "" {
+			labels = append(labels, f.label)
+		}
+	}
+	return labels
 }

@@ -176,6 +176,10 @@ const (
 	SpaceProtocol = "/meshnode/space/1"
 	// LastingLoadProtocol has no streams. A node lists it to say that it keeps an idle member's load report.
 	LastingLoadProtocol = "/meshnode/load/1"
+	// MarkProtocol distributes the members' marks.
+	MarkProtocol = "/meshnode/mark/1"
+	// AccessProtocol carries SSH to a running script.
+	AccessProtocol = "/meshnode/access/1"
 	// JobProtocol2 carries the same messages without spans, for nodes that lack JobProtocol.
 	JobProtocol2 = "/meshnode/job/2"
 	// CallProtocol carries RPCs.

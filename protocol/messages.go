@@ -192,6 +192,9 @@ type Claim struct {
 	Generations []int64 `cbor:"90,keyasint,omitempty"`
 	// Fetching means that the job is uncommitted, and that none of the running tasks has its files yet.
 	Fetching bool `cbor:"100,keyasint,omitempty"`
+	// Unstarted lists the scripts among Tasks that still wait for their room, usually for preemptible ones to stop.
+	// Their claims last for UnstartedTTL.
+	Unstarted []Key `cbor:"160,keyasint,omitempty"`
 	Folded
 }
 

@@ -117,11 +117,33 @@ type HeldAnswer struct {
 	Short *Short `cbor:"19,keyasint,omitempty"`
 	// Space is nil if the responder's release cannot keep segments.
 	Space *StoreSpace `cbor:"38,keyasint,omitempty"`
+	// AllLabels has the responder's labels, if they do not all fit into Can; see Needs.Fitted.
+	AllLabels []string `cbor:"160,keyasint,omitempty"`
+}
+
+// SetCapabilities sets Can and AllLabels.
+func (a *HeldAnswer) SetCapabilities(has Needs) {
+	a.Can = new(has.Fitted())
+	if len(has.Labels) > MaxLabels {
+		a.AllLabels = has.Labels
+	}
+}
+
+// Capabilities reverses SetCapabilities. Can must not be nil.
+func (a *HeldAnswer) Capabilities() Needs {
+	has := *a.Can
+	if len(a.AllLabels) > 0 {
+		has.Labels = a.AllLabels
+	}
+	return has
 }
 
 // Bounded implements Answer.
 func (a HeldAnswer) Bounded() bool {
 	if a.Can != nil && !a.Can.Bounded() {
+		return false
+	}
+	if !labelsWithin(a.AllLabels, MaxAllLabels) {
 		return false
 	}
 	if a.InUse != nil && !a.InUse.bounded() {

@@ -127,8 +127,14 @@ type ServiceState struct {
 	FlexiblePort bool `cbor:"11,keyasint,omitempty"`
 	// LoopBegan is the time of the first exit of a crash loop, which identifies it. Earlier releases omit it.
 	LoopBegan time.Time `cbor:"40,keyasint,omitzero"`
+	// DownSince is when the service lost its last replica, or first wanted one, if it has now had none for a minute
+	// or more. It is zero in a crash loop, and while another version serves.
+	DownSince time.Time `cbor:"160,keyasint,omitzero"`
 }
 
 func (s *ServiceState) bounded() bool {
-	return s == nil || noneNegative(s.Min, s.Max, s.Wanted, s.Running, s.Ready, s.Restarts) && timeBounded(s.LoopBegan)
+	if s == nil {
+		return true
+	}
+	return noneNegative(s.Min, s.Max, s.Wanted, s.Running, s.Ready, s.Restarts) && timeBounded(s.LoopBegan) && timeBounded(s.DownSince)
 }

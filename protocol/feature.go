@@ -1,0 +1,106 @@
+package protocol
+
+import (
+	"slices"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+	libp2p "github.com/libp2p/go-libp2p/core/protocol"
+)
+
+// Feature is something that only the nodes of some releases can do. Its number is never sent or stored.
+type Feature int
+
+// The features, the oldest first.
+const (
+	FeatureEarlyJobs   Feature = iota // Manifest.Early
+	FeatureSegments                   // SegmentLease
+	FeatureSpace                      // SpaceClass, and collections at any time
+	FeatureDialBack                   // requests to dial the caller back
+	FeatureRoutes                     // the search for a relay
+	FeatureLastingLoad                // load reports that do not expire
+	FeatureAccess                     // questions about running scripts, even if its owner allows no access
+	FeatureCoordinated                // ManifestCoordinated
+	FeatureMarks                      // portable nodes
+	FeatureResident
+	FeatureFileSets
+	FeatureEnvironments
+	FeaturePlaces
+	FeatureSealedEnv
+	FeatureSchedules
+	FeatureCheckpoints
+	FeaturePreemption
+
+	FeatureOverrides
+	FeatureAllLabels // HeldAnswer.AllLabels
+)
+
+// features gives each feature its level. The releases of levelLabeled state no level, so each of their features
+// has a label or a libp2p protocol of its own. A later feature has only a level.
+var features = [...]struct {
+	level    Level
+	label    string
+	protocol libp2p.ID
+}{
+	FeatureEarlyJobs:    {level: levelLabeled, protocol: EarlyProtocol},
+	FeatureSegments:     {level: levelLabeled, protocol: SegmentProtocol},
+	FeatureSpace:        {level: levelLabeled, protocol: SpaceProtocol},
+	FeatureDialBack:     {level: levelLabeled, protocol: ReachProtocol},
+	FeatureRoutes:       {level: levelLabeled, protocol: RouteProtocol},
+	FeatureLastingLoad:  {level: levelLabeled, protocol: LastingLoadProtocol},
+	FeatureAccess:       {level: levelLabeled, protocol: AccessProtocol},
+	FeatureCoordinated:  {level: levelLabeled, protocol: CoordinatedProtocol},
+	FeatureMarks:        {level: levelLabeled, protocol: MarkProtocol},
+	FeatureResident:     {level: levelLabeled, label: LabelResident},
+	FeatureFileSets:     {level: levelLabeled, label: LabelFileSets},
+	FeatureEnvironments: {level: levelLabeled, label: LabelEnvironments},
+	FeaturePlaces:       {level: levelLabeled, label: LabelPlaces},
+	FeatureSealedEnv:    {level: levelLabeled, label: LabelSealedEnv},
+	FeatureSchedules:    {level: levelLabeled, label: LabelSchedules},
+	FeatureCheckpoints:  {level: levelLabeled, label: LabelCheckpoints},
+	FeaturePreemption:   {level: levelLabeled, label: LabelPreemption},
+
+	FeatureOverrides: {level: LevelOverrides},
+	FeatureAllLabels: {level: 2},
+}
+
+// Label returns the label that a job requires in order to run only on nodes with the feature. It is empty if
+// the feature has a Protocol instead.
+func (f Feature) Label() string {
+	if level := features[f].level; level > levelLabeled {
+		return level.Label()
+	}
+	return features[f].label
+}
+
+// Protocol returns the libp2p protocol that a node lists in order to announce the feature, or "".
+func (f Feature) Protocol() libp2p.ID { return features[f].protocol }
+
+// ProtocolBook knows which protocols peers have listed, as libp2p's peerstore does.
+type ProtocolBook interface {
+	SupportsProtocols(peer.ID, ...libp2p.ID) ([]libp2p.ID, error)
+}
+
+// Announced is what a node is known to have said about its release.
+type Announced struct {
+	labels []string
+	book   ProtocolBook
+	node   peer.ID
+}
+
+// ByLabels returns what a node has announced in its labels. That covers the features that have a Label.
+func ByLabels(labels []string) Announced { return Announced{labels: labels} }
+
+// ByProtocols returns what a node has announced when it connected. That covers the features that have a Protocol.
+func ByProtocols(book ProtocolBook, node peer.ID) Announced { return Announced{book: book, node: node} }
+
+// Has reports whether the node is known to have a feature.
+func (a Announced) Has(f Feature) bool {
+	if f.Protocol() == "" {
+		return slices.Contains(a.labels, f.Label())
+	}
+	if a.book == nil {
+		return false
+	}
+	listed, err := a.book.SupportsProtocols(a.node, f.Protocol())
+	return err == nil && len(listed) > 0
+}
