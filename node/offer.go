@@ -37,29 +37,24 @@ func probeOffer(c Config) *offer {
 		}
 	}
 	if runsCommands {
-		o.noRankNetwork = o.add(protocol.LabelRanks, func(bool) error { return nil })
-	}
-	if runsCommands && o.noRankNetwork == nil {
+		o.insert(protocol.LabelRanks)
 		o.noRankNetwork = o.add(protocol.LabelRankNetwork, netns.Probe)
-	}
-	if runsCommands {
 		o.noImages = o.add(protocol.LabelImages, func(confined bool) error { return sandbox.ProbeImages(c.Dir, confined) })
 		for _, label := range envsetup.Labels() {
-			_ = o.add(label, func(bool) error { return nil }) // submitters can do without it
+			o.insert(label)
 		}
 	}
 	return o
 }
 
-// add adds an automatic label if its probe succeeds. The platform stays last.
+// add adds an automatic label if its probe succeeds.
 func (o *offer) add(label string, probe func(confined bool) error) error {
-	hasAutomatic := len(o.Labels) > o.ownLabels
-	if !hasAutomatic || len(o.Labels) >= protocol.MaxLabels {
-		return errors.New("it has no room for another label; start it with fewer")
-	}
 	if err := probe(o.Sandbox); err != nil {
 		return err
 	}
-	o.Labels = slices.Insert(o.Labels, o.ownLabels, label)
+	o.insert(label)
 	return nil
 }
+
+// insert adds an automatic label as the least important one; see protocol.Needs.Fitted.
+func (o *offer) insert(label string) { o.Labels = slices.Insert(o.Labels, o.ownLabels, label) }

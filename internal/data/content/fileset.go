@@ -59,7 +59,7 @@ func (s *Service) StoreFileSet(ctx context.Context, r io.Reader) (root protocol.
 		workers = slices.DeleteFunc(s.cluster.Absent(), runsNoCommands)
 	}
 	for _, n := range workers {
-		if !slices.Contains(n.Has.Labels, protocol.LabelFileSets) {
+		if !protocol.ByLabels(n.Has.Labels).Has(protocol.FeatureFileSets) {
 			return "", nil, fmt.Errorf("%w: node %s runs an earlier release", api.ErrNoCapableNode, n.ID)
 		}
 	}

@@ -28,7 +28,7 @@ func TestResultsAvoidNodesThatCannotReadTheirJob(t *testing.T) {
 	clustertest.Run(t, func(t *testing.T) {
 		_, nodes := start(t, 3, func(n *node) {
 			if n.Index < 2 {
-				n.Cluster.Wire.List(protocol.CoordinatedProtocol)
+				n.Cluster.Wire.Announce(protocol.FeatureCoordinated)
 			}
 			replica.NewServer(n.Replicas, allReceipts{}, func() *protocol.Short { return nil }, func(context.Context) bool { return false })
 		})

@@ -56,18 +56,19 @@ func NewServer(service *Service, ledgers Ledgers, shortage func() *protocol.Shor
 		return &protocol.PlainAnswer{Answerer: service.Room()}, err
 	})
 	rpc.Handle(w, protocol.HeldCall, func(ctx context.Context, _ peer.ID, q *protocol.Held) (*protocol.HeldAnswer, error) {
-		has := service.cluster.Capabilities()
 		held, err := s.held(ctx, q)
-		return &protocol.HeldAnswer{
-			Answerer: service.Room(), Held: held, Can: &has, InUse: service.cluster.Usage(), Short: shortage(), Space: new(service.store.Space()),
-		}, err
+		a := &protocol.HeldAnswer{
+			Answerer: service.Room(), Held: held, InUse: service.cluster.Usage(), Short: shortage(), Space: new(service.store.Space()),
+		}
+		a.SetCapabilities(service.cluster.Capabilities())
+		return a, err
 	})
 	rpc.Handle(w, protocol.FindCall, s.find)
 	rpc.Handle(w, inventoryCall, s.inventory)
 	rpc.Handle(w, renewCall, s.renew)
 	rpc.Handle(w, writingCall, s.writing)
-	w.List(protocol.SegmentProtocol)
-	w.List(protocol.SpaceProtocol)
+	w.Announce(protocol.FeatureSegments)
+	w.Announce(protocol.FeatureSpace)
 	return s
 }
 

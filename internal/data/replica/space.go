@@ -47,7 +47,7 @@ func (s *Space) Reclaim(ctx context.Context, nodes ...peer.ID) {
 // releases, whose collections may remove the result of a task that has just ended.
 func (s *Space) ReclaimAll(ctx context.Context) {
 	isEarlier := func(id peer.ID) bool {
-		return id != s.cluster.ID() && !s.cluster.Wire.Lists(id, protocol.SpaceProtocol)
+		return id != s.cluster.ID() && !s.cluster.Wire.Has(id, protocol.FeatureSpace)
 	}
 	s.Reclaim(ctx, slices.DeleteFunc(slices.Clone(s.cluster.Alive()), isEarlier)...)
 }

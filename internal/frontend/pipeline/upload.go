@@ -165,7 +165,7 @@ func ReportPlaces(ctx context.Context, node PeerLister, need protocol.Require, n
 
 // ignoresPlaces reports whether a peer can get a job's tasks, and would run them without their places.
 func ignoresPlaces(p api.Peer, need protocol.Require) bool {
-	isEarlier := !slices.Contains(p.Capabilities, protocol.LabelPlaces)
+	isEarlier := !protocol.ByLabels(p.Capabilities).Has(protocol.FeaturePlaces)
 	return isEarlier && len(need.Mounts) == 0 && sbatch.NodeOf(p).Suits(need)
 }
 

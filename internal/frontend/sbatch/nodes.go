@@ -35,7 +35,7 @@ type Node struct {
 func NodeOf(p api.Peer) Node {
 	n := Node{ID: p.ID.String(), Name: p.Name, Labels: slices.Concat(p.Labels, p.Platform, p.Capabilities)}
 	n.Away = p.State != api.Alive || p.Draining || p.Paused
-	isOldSelf := p.Self && !slices.Contains(p.Capabilities, protocol.LabelSchedules) // such a node marks no peer
+	isOldSelf := p.Self && !protocol.ByLabels(p.Capabilities).Has(protocol.FeatureSchedules) // such a node marks no peer
 	n.Outdated = p.Outdated || isOldSelf
 	n.NoNetwork = p.Sandbox && !p.SandboxNetwork
 	if slices.Contains(p.Kinds, protocol.Exec) && p.Memory > 0 {

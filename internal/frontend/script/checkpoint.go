@@ -44,7 +44,7 @@ func (o *Options) addCheckpoint(dir string) (existing []string, err error) {
 			existing = append(existing, name)
 		}
 	}
-	o.Spec.Require.Labels = append(slices.Clip(o.Spec.Require.Labels), protocol.LabelCheckpoints)
+	o.Spec.Require.Labels = append(slices.Clip(o.Spec.Require.Labels), protocol.FeatureCheckpoints.Label())
 	return existing, nil
 }
 

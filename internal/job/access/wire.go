@@ -18,7 +18,7 @@ import (
 
 // Protocol names the resumable streams to a node's server. The caller sends a frame with a Request, and
 // waits for an answer of one byte. SSH follows answerAdmitted.
-const Protocol = "/meshnode/access/1"
+const Protocol = protocol.AccessProtocol
 
 const (
 	frameRequest = frame.Kind('R')

@@ -48,8 +48,8 @@ func (e *Engine) register(w *rpc.Wire) {
 		}
 		return &protocol.PlainAnswer{Answerer: e.Replicas.Room()}, err
 	})
-	w.List(protocol.EarlyProtocol)
-	w.List(protocol.CoordinatedProtocol)
+	w.Announce(protocol.FeatureEarlyJobs)
+	w.Announce(protocol.FeatureCoordinated)
 	rpc.Handle(w, protocol.RunsCall, e.runs)
 	rpc.Handle(w, protocol.ExplainCall, e.explain)
 	rpc.Handle(w, protocol.CancelCall, e.cancel)

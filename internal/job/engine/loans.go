@@ -163,7 +163,7 @@ func lendable(nodes []scheduler.Node, q *protocol.Lend) []protocol.Lent {
 	var out []protocol.Lent
 	for _, n := range nodes {
 		if n.Load < n.Slots && n.Can(q.Needs) == "" {
-			out = append(out, protocol.Lent{Peer: n.ID, Boot: n.Boot, Slots: n.Slots, Load: n.Load, Has: n.Has})
+			out = append(out, protocol.Lent{Peer: n.ID, Boot: n.Boot, Slots: n.Slots, Load: n.Load, Has: n.Has.Fitted()})
 		}
 	}
 	sorting.By(out, func(a, b protocol.Lent) int {

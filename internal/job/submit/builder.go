@@ -99,7 +99,7 @@ func (b *builder) build(ctx context.Context) (m *protocol.Manifest, doc []byte, 
 			"if they are, use the mode strict (--mode strict)", api.ErrInput)
 	}
 	if m.Policy.Preemptible { // a worker of an earlier release would never give way
-		m.Require.Labels = slices.Concat(m.Require.Labels, []string{protocol.LabelPreemption})
+		m.Require.Labels = slices.Concat(m.Require.Labels, []string{protocol.FeaturePreemption.Label()})
 	}
 	if err := cmp.Or(applySchedule(m), b.Cluster.CheckReaders(ctx, m)); err != nil {
 		return nil, nil, err
@@ -119,10 +119,10 @@ func (b *builder) build(ctx context.Context) (m *protocol.Manifest, doc []byte, 
 		return nil, nil, err
 	}
 	if m.NeedsResidents() { // in the manifest, so that coordinators of earlier releases apply it too
-		m.Require.Labels = slices.Concat(m.Require.Labels, []string{protocol.LabelResident})
+		m.Require.Labels = slices.Concat(m.Require.Labels, []string{protocol.FeatureResident.Label()})
 	}
 	if b.needsFileSets() {
-		m.Require.Labels = slices.Concat(m.Require.Labels, []string{protocol.LabelFileSets})
+		m.Require.Labels = slices.Concat(m.Require.Labels, []string{protocol.FeatureFileSets.Label()})
 	}
 	if err := b.bind(ctx, b.hold, m, secrets); err != nil {
 		return nil, nil, err
@@ -242,7 +242,7 @@ func (b *builder) storeFiles(ctx context.Context) error {
 // of the files of the jobs before it, so they get such a job only if the mesh has no others.
 func (b *builder) needsFileSets() bool {
 	isCurrent := func(n scheduler.Node) bool {
-		return slices.Contains(n.Has.Kinds, protocol.Exec) && slices.Contains(n.Has.Labels, protocol.LabelFileSets)
+		return slices.Contains(n.Has.Kinds, protocol.Exec) && protocol.ByLabels(n.Has.Labels).Has(protocol.FeatureFileSets)
 	}
 	if b.spec.FileSet.Defined() {
 		return true

@@ -29,7 +29,7 @@ func (s *Service) mayStartEarly(spec *api.JobSpec) bool {
 		return false
 	}
 	return slices.Contains(s.Cluster.Storing(), s.Cluster.ID()) &&
-		!slices.ContainsFunc(s.Cluster.Others(s.Cluster.Alive()), func(id peer.ID) bool { return !s.Cluster.Wire.Lists(id, protocol.EarlyProtocol) })
+		!slices.ContainsFunc(s.Cluster.Others(s.Cluster.Alive()), func(id peer.ID) bool { return !s.Cluster.Wire.Has(id, protocol.FeatureEarlyJobs) })
 }
 
 // decideStart sets m.Early, and b.relayed. The manifest must have all its roots.

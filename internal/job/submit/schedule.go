@@ -13,7 +13,7 @@ import (
 // split, so the job's inputs do not grow with their number.
 func applySchedule(m *protocol.Manifest) (err error) {
 	if !m.Schedule.IsZero() || len(m.Conditions) > 0 { // a node of an earlier release must not steal a task
-		m.Require.Labels = slices.Concat(m.Require.Labels, []string{protocol.LabelSchedules})
+		m.Require.Labels = slices.Concat(m.Require.Labels, []string{protocol.FeatureSchedules.Label()})
 	}
 	if !m.Schedule.Repeats() {
 		return nil

@@ -147,7 +147,7 @@ func NewManifest(now time.Time, spec *api.JobSpec, stages []protocol.Stage) *pro
 		Created: now, RunUntil: runUntil, KeepUntil: runUntil.Add(orDefault(spec.Keep, protocol.KeepFor)),
 	}
 	if len(m.Overrides) > 0 { // an earlier worker would give the script the versions that the user has changed
-		m.Require.Labels = slices.Concat(m.Require.Labels, []string{protocol.LevelOverrides.Label()})
+		m.Require.Labels = slices.Concat(m.Require.Labels, []string{protocol.FeatureOverrides.Label()})
 	}
 	applyMounts(m)
 	applyAccess(m)

@@ -36,7 +36,7 @@ func (c *Cluster) OnCapabilities(f func(context.Context)) { c.onCapabilities = f
 func (c *Cluster) Observe(ctx context.Context, id peer.ID, a *protocol.HeldAnswer) {
 	c.observeUsage(id, a)
 	c.observeSpace(id, a)
-	if a.Can != nil && c.SetCapabilities(id, a.Boot, *a.Can) {
+	if a.Can != nil && c.SetCapabilities(id, a.Boot, a.Capabilities()) {
 		c.onCapabilities(ctx)
 	}
 }

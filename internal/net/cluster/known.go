@@ -101,7 +101,7 @@ func (c *Cluster) LoadKnown(dir string) {
 		c.cfg.Logger.Warn("ignoring the stored capabilities of other nodes", "error", err)
 		return
 	}
-	c.known.set(slices.DeleteFunc(entries, func(e knownEntry) bool { return !e.Has.Bounded() }))
+	c.known.set(slices.DeleteFunc(entries, func(e knownEntry) bool { return !e.Has.Fitted().Bounded() }))
 }
 
 // RememberKnown stores the members' capabilities in dir whenever they change, until ctx is done.

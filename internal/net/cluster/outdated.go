@@ -18,8 +18,8 @@ const maxOutdatedNamed = 5
 // outdated reports whether a member is known to run a release that cannot read protocol.ManifestCoordinated.
 // That is known from the first connection on, which a coordinator makes to all its fellows.
 func (c *Cluster) outdated(id peer.ID) bool {
-	identified := id != c.ID() && c.Wire.Lists(id, protocol.CallProtocol)
-	return identified && !c.Wire.Lists(id, protocol.CoordinatedProtocol)
+	identified := id != c.ID() && c.Wire.Identified(id)
+	return identified && !c.Wire.Has(id, protocol.FeatureCoordinated)
 }
 
 // Readers returns those of some members whose release can read a manifest.
@@ -36,7 +36,7 @@ func (c *Cluster) CheckReaders(ctx context.Context, m *protocol.Manifest) error 
 		return nil
 	}
 	storing := c.Storing()
-	unknown := slices.DeleteFunc(c.Others(storing), func(id peer.ID) bool { return c.Wire.Lists(id, protocol.CoordinatedProtocol) })
+	unknown := slices.DeleteFunc(c.Others(storing), func(id peer.ID) bool { return c.Wire.Has(id, protocol.FeatureCoordinated) })
 	c.Probe(ctx, unknown, DiscoverWait)
 	var names []string
 	for _, member := range c.Members() {

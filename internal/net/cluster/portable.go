@@ -6,7 +6,6 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
-	"github.com/meshnode/meshnode/internal/net/mesh/mark"
 	"github.com/meshnode/meshnode/internal/net/mesh/view"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/scheduler"
@@ -37,9 +36,9 @@ func (c *Cluster) ranksAlike(id peer.ID) bool {
 // Known is false if this node has no evidence either way.
 func (c *Cluster) readsMarks(id peer.ID) (has, known bool) {
 	switch {
-	case id == c.ID() || c.Wire.Lists(id, mark.Protocol):
+	case id == c.ID() || c.Wire.Has(id, protocol.FeatureMarks):
 		return true, true
-	case c.Connected(id) && c.Wire.Lists(id, protocol.CallProtocol):
+	case c.Connected(id) && c.Wire.Identified(id):
 		return false, true
 	case c.Marks().Of(id).Version > 0:
 		return true, true

@@ -138,5 +138,5 @@ func (c *Cluster) WithoutSegments(ctx context.Context) (names []string) {
 // keepsSegments reports whether a member's release can keep segments, or could when it was last online.
 func (c *Cluster) keepsSegments(id peer.ID) bool {
 	last, _ := c.known.get(id)
-	return c.Wire.Lists(id, protocol.SegmentProtocol) || last.Segments && !c.Connected(id)
+	return c.Wire.Has(id, protocol.FeatureSegments) || last.Segments && !c.Connected(id)
 }

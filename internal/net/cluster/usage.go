@@ -101,15 +101,10 @@ func describeResources(p *api.Peer, has protocol.Needs, used protocol.Usage) {
 	}
 }
 
-// WithPlatform returns a node's labels followed by the automatic ones, if there is room for them.
+// WithPlatform returns a node's labels followed by the automatic ones; see protocol.Needs.Fitted.
 func WithPlatform(labels []string, os, arch string) []string {
-	if len(labels)+2 > protocol.MaxLabels {
-		return labels
-	}
-	level := protocol.CurrentLevel.Labels() // the newest are the first to be left out
-	room := min(protocol.MaxLabels-2-len(labels), len(level))
 	platform := []string{"os=" + os, "arch=" + arch} // earlier releases expect it last
-	return slices.Concat(labels, level[len(level)-room:], platform)
+	return slices.Concat(labels, protocol.CurrentLevel.Labels(), platform)
 }
 
 // splitLabels reverses WithPlatform. It omits the labels of capabilities, which users never name.

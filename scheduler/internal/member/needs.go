@@ -18,7 +18,7 @@ func NeedsOf(m *protocol.Manifest, stage int) protocol.Needs {
 		n.Script = m.Traits().Scripts
 		n.Endless = m.Kind() == protocol.KindService
 	} else if s.Combine != nil && s.Combine.Kind == protocol.Binary {
-		n.Labels = []string{protocol.LabelResident}
+		n.Labels = []string{protocol.FeatureResident.Label()}
 	}
 	if HasRanks(m, stage) {
 		n.Ranks = m.Ranks.Nodes

@@ -155,10 +155,10 @@ func (n *Node) hasNoNetworkForRanks() bool {
 	return lacksPrivate && n.Has.Sandbox && !n.Has.Network
 }
 
-// remedy returns the advice for a feature that depends on the node's system. Every release with LabelSchedules
+// remedy returns the advice for a feature that depends on the node's system. Every release with schedules
 // has those features, so only an earlier one needs an update.
 func (n *Node) remedy(forSystem string) string {
-	if !slices.Contains(n.Has.Labels, protocol.LabelSchedules) {
+	if !protocol.ByLabels(n.Has.Labels).Has(protocol.FeatureSchedules) {
 		return "(update it; if that is not enough, " + forSystem + ")"
 	}
 	return "(" + forSystem + ")"

@@ -73,7 +73,7 @@ func (t *thief) ask(now time.Time, victim *member.Node, slots int, has protocol.
 	t.victim = victim.ID
 	t.until = now.Add(stealWait + min(victim.Trip, timing.MaxTrip))
 	t.retryAt = time.Time{}
-	m := &protocol.Steal{Number: t.number, Slots: slots, Has: has, Lifeline: t.failures >= lifelineAfter}
+	m := &protocol.Steal{Number: t.number, Slots: slots, Has: has.Fitted(), Lifeline: t.failures >= lifelineAfter}
 	if m.Lifeline {
 		t.addLifeline(now, t.number)
 	}

@@ -71,7 +71,7 @@ func checkReleases(peers []api.Peer) error {
 func isEarlier(p api.Peer) bool {
 	labels := sbatch.NodeOf(p).Labels
 	hasRoom := len(labels) < protocol.MaxLabels // for all automatic labels
-	return hasRoom && !slices.Contains(labels, protocol.LabelSchedules)
+	return hasRoom && !protocol.ByLabels(labels).Has(protocol.FeatureSchedules)
 }
 
 // WhyNoImages says why a member that runs commands cannot run images. The text follows the member's name.
@@ -84,7 +84,7 @@ func WhyNoImages(p api.Peer) string {
 		return "is not on Linux with amd64 or arm64, which images need"
 	case isEarlier(p):
 		return "runs a release without images (update it)"
-	case len(sbatch.NodeOf(p).Labels) >= protocol.MaxLabels:
+	case len(sbatch.NodeOf(p).Labels) >= protocol.MaxLabels && !protocol.ByLabels(p.Capabilities).Has(protocol.FeatureAllLabels):
 		return "has too many labels to offer images (start it with fewer)"
 	}
 	return "lacks the namespaces or the overlay mounts that images need (meshnode doctor there says what to change)"

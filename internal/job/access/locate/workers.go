@@ -57,7 +57,7 @@ func (f *Finder) respondingNodes(st api.JobStatus) []peer.ID {
 func (f *Finder) ask(ctx context.Context, nodes []peer.ID, q access.Request) []*access.Response {
 	responses := make([]*access.Response, len(nodes))
 	fanout.Each(len(nodes), nodes, func(i int, id peer.ID) {
-		isOld := id != f.Cluster.ID() && f.Cluster.Connected(id) && !f.Cluster.Wire.Lists(id, access.Protocol)
+		isOld := id != f.Cluster.ID() && f.Cluster.Connected(id) && !f.Cluster.Wire.Has(id, protocol.FeatureAccess)
 		if isOld { // it would count the call as malformed
 			return
 		}
@@ -83,7 +83,7 @@ func (f *Finder) nodeOf(ctx context.Context, st api.JobStatus, k protocol.Key, r
 		}
 	}
 	for id, a := range f.Cluster.Probe(ctx, doubtful, cluster.BroadcastWait) {
-		closed := a.Can != nil && !slices.Contains(a.Can.Labels, protocol.LabelAccess)
+		closed := a.Can != nil && !slices.Contains(a.Capabilities().Labels, protocol.LabelAccess)
 		if closed && (rank > 0 || f.runs(ctx, id, st.Job, k)) {
 			return "", fmt.Errorf("%w: it runs on node %s, which was started with --no-access or needs an update; "+
 				"a job with --port avoids such nodes", api.ErrNoAccess, cmp.Or(f.nameOf(id), id.String()))

@@ -34,7 +34,6 @@ import (
 	"github.com/meshnode/meshnode/internal/base/lifetime"
 	"github.com/meshnode/meshnode/internal/net/cluster"
 	"github.com/meshnode/meshnode/internal/net/mesh/load"
-	"github.com/meshnode/meshnode/internal/net/mesh/mark"
 	"github.com/meshnode/meshnode/internal/net/mesh/meshtest"
 	"github.com/meshnode/meshnode/internal/net/mesh/view"
 	"github.com/meshnode/meshnode/internal/net/rpc"
@@ -280,7 +279,7 @@ func (c *Mesh) boot(i int) *Member {
 	c.update(i, func(r *record) { r.current, r.Boot, r.Draining = m, v.boot, false })
 	c.t.Cleanup(m.stop)
 	if !m.unaware {
-		m.Wire.List(mark.Protocol)
+		m.Wire.Announce(protocol.FeatureMarks)
 		c.exchangeMarks(m)
 	}
 	if c.cfg.Setup != nil {

@@ -111,7 +111,7 @@ func loadTopic(mesh peer.ID, parts ...string) string {
 func (g *Gossip) Start(ctx context.Context, h host.Host, mesh peer.ID, region string, near func(peer.ID) bool) error {
 	name := loadTopic(mesh, region)
 	g.host, g.ctx, g.topicName = h, ctx, name
-	h.SetStreamHandler(protocol.LastingLoadProtocol, func(s network.Stream) { _ = s.Reset() })
+	h.SetStreamHandler(protocol.FeatureLastingLoad.Protocol(), func(s network.Stream) { _ = s.Reset() })
 	ps, err := pubsub.NewGossipSub(ctx, guardedHost{Host: h, gossip: g}, g.options(name, near)...)
 	if err != nil {
 		return fmt.Errorf("starting gossip: %w", err)
@@ -253,8 +253,7 @@ func (g *Gossip) Run(ctx context.Context) {
 
 // forgetsReports reports whether a member may run a release in which every report expires.
 func (g *Gossip) forgetsReports(p peer.ID) bool {
-	listed, _ := g.host.Peerstore().SupportsProtocols(p, protocol.LastingLoadProtocol)
-	return p != g.cfg.Self && len(listed) == 0
+	return p != g.cfg.Self && !protocol.ByProtocols(g.host.Peerstore(), p).Has(protocol.FeatureLastingLoad)
 }
 
 func (g *Gossip) publish(ctx context.Context, seq uint64, b []byte) {

@@ -47,9 +47,10 @@ type Capabilities struct {
 
 // capabilitiesOf returns the capabilities in l, truncated to fit in a report.
 func capabilitiesOf(l Load) Capabilities {
-	a := Capabilities{Has: cloneNeeds(l.Has)}
+	a := Capabilities{Has: cloneNeeds(l.Has.Fitted())}
 	a.Has.Funcs = a.Has.Funcs[:min(len(a.Has.Funcs), protocol.MaxFuncs)]
-	a.Partial = len(a.Has.Funcs) < len(l.Has.Funcs) || len(a.Has.GPUs)+len(a.Has.Resources) > 0 || a.Has.Sandbox
+	truncated := len(a.Has.Funcs) < len(l.Has.Funcs) || len(a.Has.Labels) < len(l.Has.Labels)
+	a.Partial = truncated || len(a.Has.GPUs)+len(a.Has.Resources) > 0 || a.Has.Sandbox
 	// A receiver hashes the fields that it knows, so earlier releases would reject any others.
 	a.Has = protocol.Needs{Kinds: a.Has.Kinds, Funcs: a.Has.Funcs, Cores: a.Has.Cores, Memory: a.Has.Memory, Labels: a.Has.Labels}
 	for len(protocol.Encode(a)) > maxCapabilities {

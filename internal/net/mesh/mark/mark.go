@@ -16,7 +16,7 @@ import (
 )
 
 // Protocol carries marks between members. A node that lists it also ranks portable nodes last.
-const Protocol = "/meshnode/mark/1"
+const Protocol = protocol.MarkProtocol
 
 const (
 	// domain keeps the signature of a mark from being valid for any other document.

@@ -15,7 +15,6 @@ import (
 	manet "github.com/multiformats/go-multiaddr/net"
 
 	"github.com/meshnode/meshnode/internal/net/mesh/link"
-	"github.com/meshnode/meshnode/internal/net/mesh/relay"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -121,7 +120,7 @@ func (n *Service) chooseProbers() (map[netip.Prefix]peer.ID, map[netip.Prefix]bo
 	of := map[netip.Prefix][]peer.ID{}
 	for _, p := range n.host.Network().Peers() {
 		c := link.DirectConn(n.host.Network(), p)
-		if c == nil || !relay.Supports(n.host, p, protocol.ReachProtocol) {
+		if c == nil || !protocol.ByProtocols(n.host.Peerstore(), p).Has(protocol.FeatureDialBack) {
 			continue
 		}
 		from := networkOf(c.RemoteMultiaddr())

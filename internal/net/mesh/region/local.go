@@ -65,7 +65,7 @@ func (l *localRegion) infos() []memberInfo {
 	room := maxChainBytesPerReply
 	for _, x := range members {
 		i := memberInfo{
-			Peer: x.ID, State: x.State, Load: x.Load, Has: x.Load.Has,
+			Peer: x.ID, State: x.State, Load: x.Load, Has: x.Load.Has.Fitted(),
 			Meta: view.Meta{
 				Name: x.Name, Version: x.Version, Boot: x.Boot, Slots: x.Slots, Addrs: link.EncodeAddrs(l.View.AddrsOf(x.ID)), Draining: x.Draining,
 			},

@@ -64,7 +64,7 @@ func requestOffer(ctx context.Context, h host.Host, relay, target peer.ID, timeo
 		return offer{relay: relay}
 	}
 	near := len(link.RelaysOf(conn.RemoteMultiaddr()))
-	if !Supports(h, relay, protocol.RouteProtocol) {
+	if !protocol.ByProtocols(h.Peerstore(), relay).Has(protocol.FeatureRoutes) {
 		return offer{relay: relay, connected: near == 0}
 	}
 	var response routeResponse

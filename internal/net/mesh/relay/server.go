@@ -127,7 +127,7 @@ func refuse(stream network.Stream, status pb.Status) {
 // therefore not agree.
 func (s *Server) reserve(stream network.Stream) {
 	conn := stream.Conn()
-	if s.cfg.IsHidden() && !Supports(s.cfg.Host, conn.RemotePeer(), protocol.RouteProtocol) {
+	if s.cfg.IsHidden() && !protocol.ByProtocols(s.cfg.Host.Peerstore(), conn.RemotePeer()).Has(protocol.FeatureRoutes) {
 		refuse(stream, pb.Status_RESERVATION_REFUSED)
 		return
 	}
