@@ -118,6 +118,7 @@ func (b *batchSim) tick() {
 		for _, c := range w.Claims(b.now) {
 			if s := b.jobs[c.Job].steward; b.talks(n.ID, s.self) {
 				b.perform(s.self, s.Pinged(b.now, n.ID, n.Boot, c.Tasks, c.Running))
+				s.claims.noteUnstarted(b.now, n.ID, c.Unstarted)
 			}
 		}
 	}

@@ -56,6 +56,7 @@ func (t *claimTracker) claimedBy(now time.Time, from peer.ID, boot uint64, k pro
 		c = claim{by: from}
 	}
 	c.until = now.Add(t.plan.traits.Timeouts.Claim)
+	c.unstarted = false
 	c.boot = boot
 	if running {
 		t.ran = now
@@ -67,6 +68,21 @@ func (t *claimTracker) claimedBy(now time.Time, from peer.ID, boot uint64, k pro
 	claims.set(k, c)
 	if t.backup.of[k].by == t.primary.of[k].by {
 		t.backup.drop(k)
+	}
+}
+
+// noteUnstarted shortens the claims that a heartbeat has just renewed, on scripts that still wait on their node.
+func (t *claimTracker) noteUnstarted(now time.Time, from peer.ID, tasks []protocol.Key) {
+	if t.plan.traits.Timeouts.Claim <= protocol.UnstartedTTL {
+		return
+	}
+	for _, k := range tasks {
+		if index := t.indexOf(k, from); index != nil {
+			c := index.of[k]
+			c.unstarted = true
+			c.until = now.Add(protocol.UnstartedTTL)
+			index.set(k, c)
+		}
 	}
 }
 

@@ -52,7 +52,12 @@ func (t *claimTracker) isClaimed(k protocol.Key) bool {
 }
 
 // heardAt returns when a claim was last renewed.
-func (t *claimTracker) heardAt(c claim) time.Time { return c.until.Add(-t.plan.traits.Timeouts.Claim) }
+func (t *claimTracker) heardAt(c claim) time.Time {
+	if c.unstarted {
+		return c.until.Add(-protocol.UnstartedTTL)
+	}
+	return c.until.Add(-t.plan.traits.Timeouts.Claim)
+}
 
 // holders returns the node of each claim, in a fixed order.
 func (t *claimTracker) holders() []peer.ID {

@@ -23,6 +23,7 @@ type claim struct {
 	moved     bool          // its node is away from its data
 	transfer  time.Duration // expected for the move; for a task at home, for the cheapest one, if any
 	preempts  bool          // its award needed the room of preemptible scripts
+	unstarted bool          // it expires early; see protocol.Claim
 	running   bool
 	began     time.Time // when a heartbeat first reported it as running
 	stopped   time.Time // when its node was last told to stop it

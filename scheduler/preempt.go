@@ -178,12 +178,18 @@ func (t *claimTracker) gaveWay(now time.Time, from peer.ID, tasks []protocol.Key
 	t.promote()
 }
 
-// preempted counts the runs that gave way, among the interrupted runs that the ledger keeps.
-func (p *Plan) preempted() (runs int) {
+// describePreemption counts the runs that gave way, among the interrupted runs that the ledger keeps. It also names
+// the job to which the latest gave way, if that is known.
+func (p *Plan) describePreemption(st *protocol.JobState) {
+	var latest time.Time
 	for _, s := range p.Ledger.facts.job[protocol.Interrupted] {
-		if s.open.Cut.Preempted {
-			runs++
+		if !s.open.Cut.Preempted {
+			continue
+		}
+		st.Preempted++
+		if !s.open.At.Before(latest) {
+			latest = s.open.At
+			st.PreemptedBy = s.open.Cut.PreemptedBy
 		}
 	}
-	return runs
 }

@@ -209,3 +209,42 @@ func TestStateExplainsTheWaitForPreemption(t *testing.T) {
 		}
 	}
 }
+
+func TestWaitingWorkLeavesFrozenNodes(t *testing.T) {
+	for name, job := range map[string]batchJob{"script": {}, "ranks": {ranks: 2}} {
+		t.Run(name, func(t *testing.T) {
+			b := newBatchSim(t, 1, 5, 1)
+			b.followViews()
+			sweep := b.sweep(5, 1, time.Hour)
+			job.length = time.Hour
+			j := b.submit(job)
+			b.advance(3 * time.Second)
+
+			for _, n := range b.nodes {
+				if _, queued := b.workers[n.ID].Load(); queued == 0 {
+					continue
+				}
+				b.hosts[n.ID].hangs = b.now.Add(time.Hour)
+				if n.ID == j.steward.self {
+					t.Fatal("the coordinator was chosen, so the test needs another seed")
+				}
+			}
+			if b.advance(protocol.UnstartedTTL + startWithin); len(j.starts) != 1 || sweep.stops != 2*max(1, job.ranks) {
+				t.Errorf("%d tasks have started, and %d were stopped: %s", len(j.starts), sweep.stops, j.steward.State(b.now).Waiting)
+			}
+		})
+	}
+}
+
+func TestSweepPausesAfterAShortageOfMemory(t *testing.T) {
+	b := newBatchSim(t, 1, 1, 1)
+	sweep := b.sweep(1, 1, time.Hour)
+	node := b.nodes[0].ID
+	b.perform(node, b.workers[node].GiveWay(b.now, sweep.steward.plan.Job, protocol.Key{}))
+	if b.advance(50 * time.Second); sweep.stops != 1 || len(sweep.starts) != 1 {
+		t.Errorf("in the pause, the sweep had %d stops and %d starts", sweep.stops, len(sweep.starts))
+	}
+	if b.advance(15 * time.Second); len(sweep.starts) != 2 {
+		t.Errorf("after the pause, the sweep had %d starts", len(sweep.starts))
+	}
+}

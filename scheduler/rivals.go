@@ -48,6 +48,7 @@ type lead struct{ first, last time.Time }
 
 // PingedRuns compares the running tasks in a heartbeat with the other runs of those tasks. It must follow Pinged.
 func (s *Steward) PingedRuns(now time.Time, from peer.ID, c *protocol.Claim) (out []Effect) {
+	s.claims.noteUnstarted(now, from, c.Unstarted)
 	if s.tracksSupply(from) {
 		s.supply.pinged(now, from, c)
 	}

@@ -21,6 +21,8 @@ const (
 	settledAfter = 3 * time.Second
 	// replicaSilence is the silence of a node after which its replicas no longer count as ready.
 	replicaSilence = 6 * protocol.PingEvery
+	// downAfter is how long a service must have had no replica before it counts as down. It outlasts a move.
+	downAfter = time.Minute
 )
 
 // supervisor is the controller of a service. It keeps the wanted number of replicas running.
@@ -46,7 +48,8 @@ type supervisor struct {
 	rollout    rollout    // of this service, if it replaces others
 	succession succession // of a service that replaces this one
 
-	term time.Time // the role's since at the last tick
+	term       time.Time // the role's since at the last tick
+	emptySince time.Time // since when it has wanted replicas, and no version has had one
 }
 
 func newSupervisor(s *Steward) *supervisor {
@@ -116,6 +119,7 @@ func (sv *supervisor) run(now time.Time) ([]Effect, wait) {
 
 	c := sv.census(now)
 	target := sv.target(now, &c)
+	sv.trackEmptiness(now, &c, target)
 	sv.learnPortUse(now, &c)
 	trial := sv.trialNode(now, &c, target)
 	if trial != "" {
@@ -148,6 +152,7 @@ func (sv *supervisor) run(now time.Time) ([]Effect, wait) {
 func (sv *supervisor) target(now time.Time, c *census) int {
 	if !sv.term.Equal(sv.role.since) { // this node has just taken over
 		sv.term = sv.role.since
+		sv.emptySince = time.Time{}
 		sv.scaler.raise(now, len(c.staying)+len(c.leaving))
 	}
 	if loading := len(c.staying) > 0 && c.ready == 0; loading && sv.restarts.streak == 0 {
@@ -161,6 +166,18 @@ func (sv *supervisor) target(now time.Time, c *census) int {
 		return min(target, c.ready) // it starts nothing more
 	}
 	return target
+}
+
+// trackEmptiness updates emptySince. During an update, only the newest version does so.
+func (sv *supervisor) trackEmptiness(now time.Time, c *census, target int) {
+	hasReplicas := len(c.staying)+len(c.leaving) > 0
+	predecessorRuns := slices.ContainsFunc(sv.rollout.open(now), func(p *predecessor) bool { return p.state.Running > 0 })
+	isServed := hasReplicas || predecessorRuns
+	if target == 0 || isServed || sv.succession.isActive(now) {
+		sv.emptySince = time.Time{}
+	} else {
+		sv.emptySince = cmp.Or(sv.emptySince, now)
+	}
 }
 
 // stop tells a replica's worker to stop it, at most every stopEvery, until the worker confirms that.
@@ -235,6 +252,9 @@ func (sv *supervisor) describe(now time.Time, st *protocol.JobState) {
 	if sv.rollout.isRolledBack() { // it needs the same attention
 		st.Service.CrashLoop = true
 		st.Service.LoopBegan = sv.rollout.rollback.at
+	}
+	if st.Service.Current && !st.Service.CrashLoop && now.Sub(sv.emptySince) >= downAfter {
+		st.Service.DownSince = sv.emptySince
 	}
 	if sv.succession.isActive(now) {
 		st.Service.Successor = sv.succession.Successor

@@ -11,7 +11,7 @@ import (
 )
 
 // Without a network namespace, a server that ignores $PORT can run only once on a node, so its update must stop the
-// old replica first. A broken update fails in the same way, and must not do that. A trial tells the two apart: the
+// old replica first. A broken update may fail in the same way, and must not do that. A trial tells the two apart: the
 // predecessor, which is known to work, starts a second replica on that node. If that fails too, the port is fixed,
 // and the update treats it as room that it lacks; see rollout.
 
@@ -53,9 +53,26 @@ func (c *census) readyPerNode() map[peer.ID]int {
 	return counts
 }
 
-// noteFailedStart records beside which versions a replica has exited before it was ready.
-func (sv *supervisor) noteFailedStart(now time.Time, node peer.ID) {
-	if !sv.sharesPorts(node) {
+// The exit statuses of a shell that could not run a program.
+const (
+	statusNotExecutable = 126
+	statusNotFound      = 127
+)
+
+// mayLackPort reports whether a taken port could explain the end of a replica.
+func mayLackPort(exit *protocol.Failure) bool {
+	switch exit.Kind {
+	case protocol.FailExit:
+		return exit.Code != statusNotExecutable && exit.Code != statusNotFound
+	case protocol.FailLoad, protocol.FailMemory, protocol.FailHost, protocol.FailInput:
+		return false
+	}
+	return true
+}
+
+// noteFailedStart records beside which versions a replica has exited before it was ready, perhaps for lack of its port.
+func (sv *supervisor) noteFailedStart(now time.Time, node peer.ID, exit *protocol.Failure) {
+	if !sv.sharesPorts(node) || !mayLackPort(exit) {
 		return
 	}
 	for _, p := range sv.rollout.open(now) {

@@ -126,3 +126,20 @@ func TestUpdateExplainsTakenPort(t *testing.T) {
 		t.Error("the hint has outlasted the update")
 	}
 }
+
+func TestUpdateThatCannotRunLeavesFixedPort(t *testing.T) {
+	for _, exit := range []protocol.Failure{
+		{Kind: protocol.FailExit, Code: statusNotFound}, {Kind: protocol.FailExit, Code: statusNotExecutable},
+		{Kind: protocol.FailLoad}, {Kind: protocol.FailHost},
+	} {
+		u := &updateMesh{fixedPort: true}
+		old := u.start(t, 1, 1)
+		broken := u.submit(1, old)
+		broken.crashes = true
+		broken.exit = exit
+		if u.pass(3 * time.Minute); u.fewestReady != 1 {
+			t.Errorf("%s %d: the old replica was stopped", exit.Kind, exit.Code)
+		}
+		u.complete(t, u.submit(1, broken, old), 1, 0)
+	}
+}

@@ -77,7 +77,7 @@ func (sv *supervisor) exited(now time.Time, from peer.ID, exit *protocol.Failure
 		return
 	}
 	if c.replica.firstReady.IsZero() {
-		sv.noteFailedStart(now, from)
+		sv.noteFailedStart(now, from, exit)
 		sv.rollout.noteFailedStart(now, took)
 		if slices.Contains(sv.takenPorts(now), from) { // no further replica goes there
 			return

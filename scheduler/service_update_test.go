@@ -36,9 +36,10 @@ type updateMesh struct {
 type updateVersion struct {
 	plan        *Plan
 	coordinator *Steward
-	crashes     bool // its replicas exit instead of getting ready
-	hangs       bool // they stay unready until their startup period ends
-	portless    bool // they ignore fixedPort
+	crashes     bool             // its replicas exit instead of getting ready
+	hangs       bool             // they stay unready until their startup period ends
+	portless    bool             // they ignore fixedPort
+	exit        protocol.Failure // the kind and code with which they fail
 	replicas    []*updateReplica
 }
 
@@ -196,7 +197,8 @@ func (u *updateMesh) runReplicas(v *updateVersion) {
 			w.SetReplica(v.plan.Job, r.task, r.state)
 		default:
 			v.replicas = lists.Without(v.replicas, r)
-			u.perform(r.node, w.EndReplica(u.now, v.plan.Job, r.task, time.Second, &protocol.Failure{Task: r.task, Text: "exit status 1"}))
+			exit := &protocol.Failure{Task: r.task, Kind: v.exit.Kind, Code: v.exit.Code, Text: "exit status 1"}
+			u.perform(r.node, w.EndReplica(u.now, v.plan.Job, r.task, time.Second, exit))
 		}
 	}
 }
@@ -342,4 +344,20 @@ func TestUpdateLeavesPredecessorsAloneUntilItMayStart(t *testing.T) {
 	if got := s.Predecessors(); !slices.Equal(got, []protocol.CID{old}) {
 		t.Errorf("the update observes %v, want %s", got, old)
 	}
+}
+
+func TestServiceIsDownOnlyWithoutAnyReplica(t *testing.T) {
+	u, first := newUpdateMesh(t, 1, 1)
+	isDown := func(v *updateVersion) bool { return !v.coordinator.State(u.now).Service.DownSince.IsZero() }
+	starved := u.submit(1)
+	u.require.Cores = 8
+	update := u.submit(1, first)
+	if u.pass(downAfter / 2); isDown(starved) {
+		t.Error("a service is down too early")
+	}
+	if u.pass(downAfter); !isDown(starved) || isDown(first) || isDown(update) {
+		t.Errorf("down: the starved service %v, the old version %v, its update %v", isDown(starved), isDown(first), isDown(update))
+	}
+	u.record(first, protocol.Fact{Kind: protocol.Cancelled})
+	u.await(t, "a replica", time.Minute, func() bool { return !isDown(starved) })
 }

@@ -71,7 +71,7 @@ func (p *Plan) State() protocol.JobState {
 		st.State = protocol.StateProvisional
 	}
 	p.describeMerge(&st)
-	st.Preempted = p.preempted()
+	p.describePreemption(&st)
 	end := p.Ended()
 	if end == nil {
 		st.TakenOver = p.takenOver()

@@ -40,7 +40,7 @@ func newDrain(a *app) *cobra.Command {
 		details: `Drain a node before you retire its machine or take it offline for a long time. It
 accepts no new work, finishes its running tasks, replicates its data, leaves the mesh and
 exits. It deletes nothing, so you can start it again later. The other nodes read and verify
-every copy that the drain counts.
+every copy that the drain counts. Preemptible scripts are stopped at once, and run elsewhere.
 
 If some data would have too few copies, the node stays in the mesh and the exit status is 1.
 If the other nodes are full, it returns to service. After any other failure, or after Ctrl-C,

@@ -121,6 +121,7 @@ func jobFacts(st node.JobStatus, d render.Description, known render.Names) [][]s
 	}
 	if st.Preempted > 0 {
 		rows.Add("preempted", render.Count(st.Preempted, "run")+" gave way to other work")
+		rows.Add("preempted by", st.PreemptedBy.String())
 	}
 	if st.TakenOver {
 		rows.Add("taken over", "portable nodes run it without a stationary node, until they next meet one")

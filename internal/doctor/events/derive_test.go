@@ -98,6 +98,16 @@ func TestEachCrashLoopIsReportedOnce(t *testing.T) {
 	wantEvents(t, "crash loops", events, "crash-loop/0 crash-loop/3 crash-loop/4 crash-loop/7")
 }
 
+func TestEachTimeWithoutReplicasIsReportedOnce(t *testing.T) {
+	first, second := protocol.ServiceState{DownSince: time.Unix(1, 0)}, protocol.ServiceState{DownSince: time.Unix(2, 0)}
+	var m jobMark
+	var events []api.MeshEvent
+	for i, s := range []protocol.ServiceState{{}, first, first, {}, first, second} {
+		events = append(events, m.wentDown(time.UnixMilli(int64(i)), &protocol.JobState{Job: someJob, Service: &s})...)
+	}
+	wantEvents(t, "outages", events, "no-replicas/1 no-replicas/5")
+}
+
 // scheduleOf returns the view of a schedule with a letter for each run: succeeded, failed, running, "-" for
 // skipped, and "?" for one that has ended but is missing from the list. Capitals have been dropped. A run
 // starts each hour from noon, and takes a minute.

@@ -20,6 +20,8 @@ type jobMark struct {
 	Unsettled bool `cbor:"6,keyasint,omitempty"`
 	// Checked is when the job was last known to exist, by this node's clock.
 	Checked time.Time `cbor:"7,keyasint"`
+	// Down is when the last reported time without replicas began.
+	Down int64 `cbor:"8,keyasint,omitempty"`
 }
 
 // jobEvent returns an event about a job. The detail tells it from the job's other events of that kind.
@@ -125,6 +127,21 @@ func (m *jobMark) crashed(now time.Time, st *protocol.JobState) []api.MeshEvent 
 	}
 	text := fmt.Sprintf("the replicas of service %s keep failing, and %d of %d are ready", st.Name, s.Ready, s.Wanted)
 	return []api.MeshEvent{jobEvent(st, api.EventCrashLoop, now.UnixMilli(), at, text)}
+}
+
+// wentDown returns the event for a service that has no replicas, if that is new.
+func (m *jobMark) wentDown(now time.Time, st *protocol.JobState) []api.MeshEvent {
+	s := st.Service
+	if s == nil || s.DownSince.IsZero() || s.DownSince.Unix() == m.Down {
+		return nil
+	}
+	m.Down = s.DownSince.Unix()
+
+	text := fmt.Sprintf("service %s has no replica", st.Name)
+	if st.Waiting != "" {
+		text += ": " + st.Waiting
+	}
+	return []api.MeshEvent{jobEvent(st, api.EventNoReplicas, now.UnixMilli(), s.DownSince, text)}
 }
 
 // skipHistory marks as reported what had happened to a job before this node first listened. That time is the horizon.

@@ -89,7 +89,7 @@ func (w *watcher) jobEvents(ctx context.Context, now time.Time, m *jobMark, st p
 	if st.Schedule.Repeats() {
 		events = w.examineRuns(ctx, now, m, &st)
 	}
-	events = slices.Concat(events, m.crashed(now, &st), m.ended(&st))
+	events = slices.Concat(events, m.crashed(now, &st), m.wentDown(now, &st), m.ended(&st))
 	for i := range events {
 		events[i].Name = name
 	}

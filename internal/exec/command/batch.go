@@ -66,6 +66,7 @@ func (h *handler) runCommands(t *task, in *bufio.Reader) subprocess.Result {
 		r := h.runBatchCommand(t, e, in, w)
 		all.CPU += r.CPU
 		all.FailedCommands += r.FailedCommands
+		all.FailedStatus = cmp.Or(all.FailedStatus, r.FailedStatus)
 		all.Reason = cmp.Or(all.Reason, r.Reason)
 		all.Peak = max(all.Peak, r.Peak)
 		all.Retire = all.Retire || r.Retire
@@ -125,6 +126,7 @@ func (h *handler) runBatchCommand(t *task, e *shellcmd.Command, in *bufio.Reader
 	redactNames(&end, t.Redact)
 	if end.Failed() {
 		r.FailedCommands = 1
+		r.FailedStatus = end.Status()
 		r.Reason = end.Reason
 	}
 	if len(t.Batch.Inline) > 0 && in.Buffered() == 0 { // it fits into the buffer, so this is the last command

@@ -24,7 +24,8 @@ const (
 
 // Budget keeps the total memory of runs within a node's limit, across any number of pools. A run may
 // use more than it has reserved while memory is free. When the total exceeds the limit, the budget
-// evicts the run that is furthest over its reservation. It measures memory only on Linux.
+// evicts the run that is furthest over its reservation, unless preemptible runs can give way in its
+// place. It measures memory only on Linux.
 //
 // A Budget is safe for concurrent use, and has no goroutine while there are no runs.
 type Budget struct {
@@ -87,9 +88,9 @@ func (b *Budget) check() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if headroom < 0 {
-		if r := victim(used, floor); b.runs[r] {
+		if r, shortage := evict(used, floor, -headroom); b.runs[r] {
 			delete(b.runs, r)
-			r.evicted <- r.eviction(used[r], r.limit)
+			r.evicted <- shortage
 		}
 	}
 	if len(b.runs) == 0 {
@@ -113,7 +114,32 @@ func measure(used map[*budgetRun]int64, exactAbove int64) (total int64) {
 	return total
 }
 
-// victim returns the run to evict among those that use more than floor, or nil.
+// evict returns the next run to kill because some bytes are missing, or nil. If the preemptible runs together have
+// those bytes, the largest of them takes the place of a victim that is not preemptible, whatever it has reserved.
+func evict(used map[*budgetRun]int64, floor, missing int64) (*budgetRun, *Shortage) {
+	r := victim(used, floor)
+	if r == nil {
+		return nil, nil
+	}
+
+	var largest *budgetRun
+	preemptible := int64(0)
+	for other, n := range used {
+		if other.GiveWay == nil {
+			continue
+		}
+		preemptible += n
+		if n > used[largest] {
+			largest = other
+		}
+	}
+	if r.GiveWay == nil && preemptible >= missing {
+		return largest, largest.preemption(used[largest])
+	}
+	return r, r.eviction(used[r], r.limit)
+}
+
+// victim returns the run that is furthest over its reservation among those that use more than floor, or nil.
 func victim(used map[*budgetRun]int64, floor int64) *budgetRun {
 	var worst *budgetRun
 	most := int64(0)

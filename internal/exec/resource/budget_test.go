@@ -58,3 +58,27 @@ func TestDiskExcess(t *testing.T) {
 		}
 	}
 }
+
+func TestPreemptibleRunsGiveWay(t *testing.T) {
+	run := func(reserved int64, giveWay func()) *budgetRun {
+		return &budgetRun{Share: Share{Reserved: reserved, Ceiling: 100, GiveWay: giveWay}, limit: 100}
+	}
+	ordinary, a, b, reserved := run(0, nil), run(0, func() {}), run(0, func() {}), run(50, func() {})
+	for name, c := range map[string]struct {
+		used     map[*budgetRun]int64
+		missing  int64
+		want     *budgetRun
+		givesWay bool
+	}{
+		"the largest":              {map[*budgetRun]int64{ordinary: 70, a: 20, b: 25}, 15, b, true},
+		"one after another":        {map[*budgetRun]int64{ordinary: 95, a: 20, b: 25}, 40, b, true},
+		"within its reservation":   {map[*budgetRun]int64{ordinary: 70, reserved: 40}, 10, reserved, true},
+		"not if that is no help":   {map[*budgetRun]int64{ordinary: 90, a: 5}, 20, ordinary, false},
+		"not if it is the largest": {map[*budgetRun]int64{ordinary: 30, a: 80}, 10, a, false},
+	} {
+		got, shortage := evict(c.used, 0, c.missing)
+		if got != c.want || (shortage.GiveWay != nil) != c.givesWay || shortage.Next == 0 {
+			t.Errorf("%s: got %+v with %+v", name, got, shortage)
+		}
+	}
+}

@@ -12,12 +12,16 @@ type Share struct {
 	// Ceiling is the most that another run of the program could reserve, on any node. It is 0 if the
 	// program must not run again.
 	Ceiling int64
+	// GiveWay is set for a preemptible script. It has canceled the run's context when it returns.
+	GiveWay func()
 }
 
 // Shortage explains why a run could not have the memory that it needed.
 type Shortage struct {
 	Text string
 	Next int64 // the bytes to reserve for another run, or 0 if there must be none
+	// GiveWay is that of the Share if the memory is for another run. The caller calls it before it kills the run.
+	GiveWay func()
 }
 
 func retryWith(next int64, why string) *Shortage {
@@ -90,4 +94,11 @@ func (s Share) eviction(used, limit int64) *Shortage {
 		return &Shortage{Text: why + "; reserve what it needs with --require mem=SIZE"}
 	}
 	return retryWith(next, why)
+}
+
+// preemption returns the shortage of a preemptible run that is killed in place of another run.
+func (s Share) preemption(used int64) *Shortage {
+	shortage := retryWith(max(used, s.Reserved), "other work on the node needed the program's memory")
+	shortage.GiveWay = s.GiveWay
+	return shortage
 }

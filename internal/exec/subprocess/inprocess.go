@@ -39,7 +39,7 @@ func RunInProcess(ctx context.Context, r Run, plan Plan, dir string, handle func
 
 	report := Report{
 		Log: log.Bytes(), Took: time.Since(began),
-		Commands: result.Commands, FailedCommands: result.FailedCommands, Reason: result.Reason,
+		Commands: result.Commands, FailedCommands: result.FailedCommands, FailedStatus: result.FailedStatus, Reason: result.Reason,
 	}
 	switch {
 	case lifetime.IsClosed(t.stop):

@@ -66,6 +66,8 @@ type Report struct {
 	Commands int
 	// FailedCommands counts the shellcmd commands that failed. They do not fail the run.
 	FailedCommands int
+	// FailedStatus is the exit status of the first of those.
+	FailedStatus int
 	// Reason is the Outcome.Reason of the first of those that has one, such as a limit that it has reached.
 	Reason string
 	// UsedNode means that a confined command may have connected to one of the sockets of its policy.

@@ -1,6 +1,7 @@
 package subprocess
 
 import (
+	"cmp"
 	"context"
 	"io"
 	"slices"
@@ -119,6 +120,7 @@ func (t *running) execute(ctx context.Context) (Report, error) {
 		report.CPUTime = t.result.CPU
 		report.Commands = t.result.Commands
 		report.FailedCommands = t.result.FailedCommands
+		report.FailedStatus = t.result.FailedStatus
 		report.Reason = t.result.Reason
 		report.UsedNode = t.result.UsedNode
 	}
@@ -173,7 +175,10 @@ func (t *running) watch(ctx context.Context) {
 			evicted, leave = t.memory.Join(t.child.pid())
 			defer leave()
 		case shortage := <-evicted:
-			t.stop(shortageError(shortage))
+			if shortage.GiveWay != nil {
+				shortage.GiveWay()
+			}
+			t.stop(cmp.Or[error](ctx.Err(), shortageError(shortage)))
 			if t.plan.KillIfEvicted {
 				t.tell(frameStop)
 			}

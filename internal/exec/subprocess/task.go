@@ -145,6 +145,7 @@ type Result struct {
 	UsedNode       bool              `cbor:"16,keyasint,omitempty"` // see Report.UsedNode
 	Commands       int               `cbor:"20,keyasint,omitempty"` // see Report.Commands
 	Reason         string            `cbor:"21,keyasint,omitempty"` // see Report.Reason
+	FailedStatus   int               `cbor:"60,keyasint,omitempty"` // see Report.FailedStatus
 }
 
 // Failure returns the result of a failed task.

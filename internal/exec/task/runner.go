@@ -138,10 +138,11 @@ type Output struct {
 	// Block is the content of Result if that is a single block of at most protocol.MaxInline bytes
 	// without links, and nil otherwise. The block may not be in the store yet, so that the caller
 	// can store the results of many small tasks in one batch.
-	Block      []byte
-	Log        []byte // the programs' logs, in order
-	Took       time.Duration
-	PeakMemory int64 // the most that one of its subprocesses used, in bytes
+	Block        []byte
+	Log          []byte // the programs' logs, in order
+	Took         time.Duration
+	PeakMemory   int64 // the most that one of its subprocesses used, in bytes
+	FailedStatus int   // see subprocess.Report
 	// Counters holds the programs' counters, sorted.
 	Counters []protocol.Counter
 	// Personal means that a confined command may have used something that its submitter can write, so other
@@ -221,6 +222,7 @@ func (r *Runner) Run(ctx context.Context, w Work) (Output, error) {
 		}
 		out.Block = t.put.block(out.Result)
 		out.PeakMemory = t.peak.Load()
+		out.FailedStatus = int(t.status.Load())
 		out.Personal = t.personal.Load()
 		out.Log = t.log.Bytes()
 		out.Took = time.Since(begin)
@@ -305,6 +307,7 @@ type running struct {
 	skipped  bool // the program failed, and the task produces empty output
 
 	reason      atomic.Pointer[string]              // see subprocess.Report.Reason
+	status      atomic.Int64                        // see Output.FailedStatus
 	failedItems atomic.Int64                        // see protocol.Outcome
 	blamed      atomic.Pointer[protocol.FailedItem] // see BlameItem
 }

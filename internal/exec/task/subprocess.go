@@ -87,6 +87,7 @@ func (t *running) startSubprocess(ctx context.Context, p *protocol.Program, from
 	t.peak.Store(max(t.peak.Load(), report.PeakMemory))
 	t.cpu.Add(int64(report.CPUTime))
 	t.failedItems.Add(int64(report.FailedCommands))
+	t.status.Store(int64(report.FailedStatus))
 	if report.Reason != "" {
 		t.reason.Store(new(report.Reason))
 	}

@@ -28,7 +28,7 @@ type changeLog struct {
 // progress holds the parts of a job's state whose changes matter to a reader.
 type progress struct {
 	ended, crashLoop                 bool
-	loopBegan                        int64
+	loopBegan, downSince             int64
 	due, open, done, failed, dropped int // runs of a schedule
 }
 
@@ -37,6 +37,7 @@ func progressOf(st *protocol.JobState) progress {
 	if st.Service != nil {
 		p.crashLoop = st.Service.CrashLoop
 		p.loopBegan = st.Service.LoopBegan.Unix()
+		p.downSince = st.Service.DownSince.Unix()
 	}
 	if s := st.Schedule; s.Repeats() {
 		p.due = s.Due

@@ -286,7 +286,7 @@ func statusOf(s protocol.JobState) api.JobStatus {
 		Cause: s.Cause, ExitStatus: s.ExitStatus, Ranks: s.Ranks,
 		Schedule: s.Schedule, Lapses: optional(s.Lapses), Outdated: s.Outdated,
 		Silent: silentRunsOf(s), TakenOver: s.TakenOver, Rivals: s.Rivals, Reopened: s.Reopened, Preempted: s.Preempted,
-		Service: serviceStatusOf(s.Service), Preparing: s.Preparing,
+		Service: serviceStatusOf(s.Service), Preparing: s.Preparing, PreemptedBy: s.PreemptedBy,
 		Started: optional(s.Started), Finished: optional(s.Finished), RunUntil: optional(s.RunUntil),
 	}
 	if s.Errands && s.CommandsDone == 0 { // coordinators of earlier releases do not report it

@@ -41,7 +41,7 @@ func (hb *heartbeater) sendAll(now time.Time) {
 	}
 	for _, c := range claims {
 		for _, id := range hb.loop.coordinatorsOf(c.Job) {
-			out.To(id).Claim(protocol.Claim{Job: c.Job, Tasks: c.Tasks[c.Running:]})
+			out.To(id).Claim(protocol.Claim{Job: c.Job, Tasks: c.Tasks[c.Running:], Unstarted: c.Unstarted})
 		}
 	}
 	hb.addPreparations(now, out)

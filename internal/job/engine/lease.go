@@ -54,5 +54,9 @@ func (sr *spanRunner) grantOf(j *job, e scheduler.Start) task.Grant {
 	if !m.Policy.Once { // this node may be borrowed, and then is not among the candidates
 		g.MemoryCeiling = max(sr.Cluster.Capabilities().Memory, scheduler.MemoryCeiling(m, e.Task.Stage, sr.loop.members.candidates(j)))
 	}
+	if m.Preemptible() {
+		preempt := func(now time.Time) { sr.loop.perform(now, sr.loop.worker.GiveWay(now, e.Job, e.Task)) }
+		g.GiveWay = func() { sr.loop.do(sr.Group.Context(), preempt) }
+	}
 	return g
 }

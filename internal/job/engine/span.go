@@ -172,8 +172,9 @@ func (sr *spanRunner) collect(now time.Time, s *span) {
 		}
 		if s.manifest.Traits().Scripts {
 			stops[o.Receipt.Task] = protocol.Interruption{
-				Superseded: sr.loop.worker.Superseded(s.job, o.Receipt.Task),
-				Preempted:  errors.Is(context.Cause(ctx), errPreempted),
+				Superseded:  sr.loop.worker.Superseded(s.job, o.Receipt.Task),
+				Preempted:   errors.Is(context.Cause(ctx), errPreempted),
+				PreemptedBy: sr.loop.worker.PreemptedBy(s.job, o.Receipt.Task),
 			}
 		}
 		if o.Canceled = forget(o.Receipt.Task); o.Peak > 0 && !o.Canceled {
@@ -265,7 +266,8 @@ func (sr *spanRunner) publishInterruption(now time.Time, j *job, o executor.Outc
 	}
 	j.resendUntil = now.Add(resendFor) // a grace period can be longer
 	cut := &protocol.Interruption{
-		Task: r.Task, Took: r.Took, Log: r.Log, Report: o.Report, Superseded: how.Superseded, Preempted: how.Preempted,
+		Task: r.Task, Took: r.Took, Log: r.Log, Report: o.Report,
+		Superseded: how.Superseded, Preempted: how.Preempted, PreemptedBy: how.PreemptedBy,
 	}
 	sr.loop.publish(now, protocol.Fact{Job: r.Job, Kind: protocol.Interrupted, Text: why, Cut: cut})
 	if targets := sr.Cluster.Others(j.coordinator.Stewards()); o.Manifest.Copies > 1 && len(left) > 0 {

@@ -27,5 +27,5 @@ func replicaExit(ctx context.Context, m *protocol.Manifest, out task.Output, err
 		reason, _ := shellcmd.Excerpt(string(out.Log), "")
 		why = cmp.Or(reason, "it failed")
 	}
-	return &task.Failed{Kind: protocol.FailExit, Text: why, Log: out.Log}
+	return &task.Failed{Kind: protocol.FailExit, Code: out.FailedStatus, Text: why, Log: out.Log}
 }

@@ -32,11 +32,13 @@ func (h *Builder) Claim(c protocol.Claim) {
 		c.Running = min(c.Running, room)
 		c.Generations = c.Generations[:min(len(c.Generations), room)]
 	}
+	c.Unstarted = slices.DeleteFunc(slices.Clone(c.Unstarted), func(k protocol.Key) bool { return !slices.Contains(c.Tasks, k) })
 	h.size += len(c.Tasks)
 	if known {
 		old := &h.Claims[at]
 		old.Tasks = slices.Insert(old.Tasks, old.Running, c.Tasks...)
 		old.Running += c.Running
+		old.Unstarted = append(old.Unstarted, c.Unstarted...)
 		return
 	}
 	h.size++

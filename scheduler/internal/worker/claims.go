@@ -25,6 +25,9 @@ func (w *Worker) Claims(now time.Time) []protocol.Claim {
 				byJob[x.job] = c
 			}
 			c.Tasks = append(c.Tasks, x.task)
+			if x.isUnstarted(now) {
+				c.Unstarted = append(c.Unstarted, x.task)
+			}
 			if running {
 				c.Running++
 				c.Generations = append(c.Generations, x.generation())
@@ -45,6 +48,14 @@ func (w *Worker) Claims(now time.Time) []protocol.Claim {
 	return out
 }
 
+// isUnstarted reports whether a script that may run elsewhere has waited here for longer than an award usually takes
+// to start. A first rank also waits while it has its own seat, but lacks another.
+func (x *workItem) isUnstarted(now time.Time) bool {
+	waits := x.started.IsZero() || x.seat != nil && !x.seat.inUse
+	mayMove := x.needs.Script && !x.needs.Pinned
+	return waits && mayMove && now.Sub(x.queued) >= protocol.PingEvery
+}
+
 // goesOn reports whether a started task has not been told to stop.
 func (x *workItem) goesOn() bool { return !x.dropped && !x.leaving && !x.returned }
 
@@ -57,8 +68,11 @@ func (x *workItem) generation() int64 {
 }
 
 // Woke reports that this node was suspended for the given time. A run that has slept for longer than its claim
-// lasts then ranks after the runs that have replaced it meanwhile.
+// lasts then ranks after the runs that have replaced it meanwhile. A script that has not started is given up.
 func (w *Worker) Woke(now time.Time, slept time.Duration) {
+	if slept >= protocol.UnstartedTTL {
+		w.queue = slices.DeleteFunc(w.queue, func(x workItem) bool { return x.isUnstarted(now) })
+	}
 	for i := range w.running {
 		x := &w.running[i]
 		if !x.needs.Script || slept >= protocol.Grace {

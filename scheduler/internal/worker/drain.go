@@ -9,10 +9,11 @@ import (
 
 // Drain makes the worker refuse new tasks and return its queued ones. If running is true, it also
 // stops and returns the running tasks. It always does so with the servers that have yielded their slots,
-// which would never finish. Finished tasks stay claimed until they are reported to Told.
+// which would never finish, and with preemptible scripts. Finished tasks stay claimed until they are
+// reported to Told.
 func (w *Worker) Drain(running bool) []effect.Effect {
 	w.draining = true
-	return w.vacate(func(x *workItem) bool { return running || x.yielded })
+	return w.vacate(func(x *workItem) bool { return running || x.yielded || x.givesWay() })
 }
 
 // vacate returns the queued tasks, and stops and returns the matching ones that have started. A script

@@ -18,10 +18,13 @@ import (
 // or calls has ended or moved by then, and the ranks of a refused attempt have been released.
 const preemptAfter = 500 * time.Millisecond
 
+// shortagePause is how long no preemptible script starts after one has given way in a shortage of memory.
+const shortagePause = time.Minute
+
 // preemption decides which preemptible scripts a worker stops.
 //
 // Invariants:
-//   - It stops only preemptible scripts, and only for the work of other jobs and pools that can then start.
+//   - It stops only preemptible scripts, and only for the work of other jobs and pools that can then start or go on.
 //   - If any one of the stopped scripts stayed, some of that work could not start.
 type preemption struct {
 	w *Worker
@@ -29,6 +32,8 @@ type preemption struct {
 	shortSince time.Time   // since when work has needed a stop; zero if none does
 	leases     []*ticket   // of the pool workers whose turn has come, but whose resources scripts hold
 	recent     []freedRoom // the oldest first; at most one for each slot
+
+	pausedUntil time.Time // see Worker.GiveWay
 }
 
 // givesWay reports whether tasks are preemptible. The built-in stages of a preemptible job are not.
@@ -191,9 +196,32 @@ func (p *preemption) makeRoom(now time.Time) (out []effect.Effect) {
 	}
 	for _, x := range victims {
 		x.preempted = true
+		if len(tasks) > 0 { // the earlier ones may have had their room made already
+			x.preemptedBy = tasks[len(tasks)-1].job
+		}
 		out = append(out, x.vacate())
 	}
 	return out
+}
+
+// GiveWay preempts a script whose memory other work uses without having reserved it. No preemptible script starts for
+// shortagePause, because the reservations do not show when that memory is free again.
+func (w *Worker) GiveWay(now time.Time, job protocol.CID, k protocol.Key) []effect.Effect {
+	at := slices.IndexFunc(w.running, func(x workItem) bool { return x.is(job, k) && x.givesWay() && x.goesOn() })
+	if at < 0 {
+		return nil
+	}
+	w.preempt.pausedUntil = now.Add(shortagePause)
+	w.running[at].preempted = true
+	return []effect.Effect{w.running[at].vacate()}
+}
+
+// PreemptedBy returns the job for which a started task was stopped, if there is one.
+func (w *Worker) PreemptedBy(job protocol.CID, k protocol.Key) (by protocol.CID) {
+	if at := slices.IndexFunc(w.running, func(x workItem) bool { return x.is(job, k) }); at >= 0 {
+		by = w.running[at].preemptedBy
+	}
+	return by
 }
 
 // quote returns protocol.Bid.Stops for a bid for n tasks.

@@ -55,7 +55,7 @@ func (f *forecast) leftover() *forecast {
 			out.accept(r.demand, 0)
 		}
 	}
-	if w.preempt.othersWait() {
+	if w.preempt.othersWait() || f.now.Before(w.preempt.pausedUntil) {
 		out.cores = min(0, out.cores)
 	}
 	return out

@@ -152,3 +152,35 @@ func TestOfferThatContradictsItsPreemptibleTicket(t *testing.T) {
 		t.Errorf("a full node bid for %d tasks", bid.Tasks)
 	}
 }
+
+func TestPreemptedTaskKnowsTheOtherJob(t *testing.T) {
+	n := newGPUNode(t, 4)
+	n.script("sweep", twoGPUs, true)
+	n.script("urgent", oneGPU, false)
+	n.wantStops("sweep")
+	if by := n.w.PreemptedBy("sweep", n.w.running[0].task); by != "urgent" {
+		t.Errorf("the sweep was preempted by %#v", by)
+	}
+}
+
+func TestWaitingScriptIsGivenUpAfterASleep(t *testing.T) {
+	n := newGPUNode(t, 4)
+	n.script("sweep", twoGPUs, true)
+	n.script("urgent", oneGPU, false)
+	n.wantStops("sweep")
+	if claims := n.w.Claims(n.now); len(claims[0].Unstarted) != 0 || len(claims[1].Unstarted) != 1 {
+		t.Errorf("the claims are %+v", claims)
+	}
+	if n.w.Woke(n.now, protocol.UnstartedTTL); len(n.w.queue) > 0 {
+		t.Error("the script would start, although its claim has expired")
+	}
+}
+
+func TestDrainStopsOnlyPreemptibleScripts(t *testing.T) {
+	n := newGPUNode(t, 4)
+	n.script("sweep", oneSlot, true)
+	n.script("ordinary", oneSlot, false)
+	if out := n.w.Drain(false); len(out) != 1 || out[0].(effect.Stop).Job != "sweep" {
+		t.Errorf("the drain has the effects %+v", out)
+	}
+}

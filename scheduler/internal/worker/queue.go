@@ -104,6 +104,7 @@ type workItem struct {
 	seat         *seat      // if it is a rank
 	then         []workItem // the rest of its span
 	replica      replicaRun
+	preemptedBy  protocol.CID // the job for which it is leaving, if that is known
 }
 
 func (x *workItem) is(job protocol.CID, k protocol.Key) bool { return x.job == job && x.task == k }
