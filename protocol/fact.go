@@ -92,7 +92,7 @@ const NoRoom = 1
 // example because it lacks the right interpreter. It does not count against the task.
 const Unavailable = 2
 
-// TryAgain is the Code of a script's failed attempt that is not its last; see Turn.MayMove.
+// TryAgain is the Code of a failed attempt that is not the task's last; see Turn.MayMove.
 const TryAgain = 3
 
 // Withdrawn is the Code of a FailUnknown with which the submitter or an admin cancels one task.
@@ -124,6 +124,12 @@ type Failure struct {
 	// one, and what went wrong. Both are empty for any other Text, and from a worker of an earlier release.
 	Input  string `cbor:"12,keyasint,omitempty"`
 	Reason string `cbor:"13,keyasint,omitempty"`
+	// Last means that the worker took the run for the last of Policy.Tries.
+	Last bool `cbor:"110,keyasint,omitempty"`
+	// Rank, for a task with ranks, is the node of the rank that failed first.
+	Rank peer.ID `cbor:"111,keyasint,omitempty"`
+	// Crash, with the code TryAgain, means that the author's process crashed during the run. That is no attempt.
+	Crash Crash `cbor:"112,keyasint,omitempty"`
 }
 
 // FailedItem is an item that failed its whole run, as in a map without partial results.

@@ -19,6 +19,8 @@ const (
 	levelLabeled Level = 1
 	// LevelOverrides is that of the nodes that obey Manifest.Overrides.
 	LevelOverrides Level = 2
+	// LevelAttempts is that of the nodes that delay attempts, blame nodes and report their crashes.
+	LevelAttempts Level = 2
 
 	// CurrentLevel is that of this release.
 	CurrentLevel = LevelOverrides

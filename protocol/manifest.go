@@ -84,6 +84,9 @@ type Manifest struct {
 	Retry      *Retry      `cbor:"retry,omitempty"`
 	// Overrides needs no version, because only workers use it; see LevelOverrides.
 	Overrides Overrides `cbor:"overrides,omitempty"`
+	// Level is that of the submitter, and selects the rules for failed runs. It needs no version: a node that ignores
+	// it applies the earlier rules.
+	Level Level `cbor:"level,omitempty"`
 	// Early means that the submitter's node is the job's first coordinator, and may run its tasks
 	// before the commit. A node that ignores this waits for the commit, and at worst repeats tasks.
 	Early bool `cbor:"early,omitempty"`

@@ -40,7 +40,7 @@ type Turn struct {
 	Cores     int           `cbor:"5,keyasint"` // slots per task; 0 means one
 	Memory    int64         `cbor:"6,keyasint"` // bytes reserved per task; 0 means none
 	// Voters is a Bloom filter of the nodes that have already voted on the tasks. Those must not steal
-	// them, because a second run adds no vote.
+	// them, because a second run adds no vote. It also has the nodes that the tasks avoid after failures.
 	Voters uint64 `cbor:"14,keyasint,omitempty"`
 	// Transfer is how much longer the data of one task would travel if another node ran it. A task
 	// cannot be stolen before it has been queued for that long.
@@ -49,9 +49,13 @@ type Turn struct {
 	Script    bool          `cbor:"16,keyasint,omitempty"`
 	Submitted time.Time     `cbor:"17,keyasint,omitzero"`
 	Limit     time.Duration `cbor:"18,keyasint,omitempty"`
-	// Failed counts its earlier attempts. With MayMove, the worker makes only one more; see Policy.Tries.
+	// Failed counts the task's earlier attempts. With MayMove, the worker makes only one more; see Policy.Tries.
 	Failed  int  `cbor:"19,keyasint,omitempty"`
 	MayMove bool `cbor:"20,keyasint,omitempty"`
+	// InProcess is that of the tasks' stage. Alone means that they were running when a node crashed, so no other such
+	// task may run beside them.
+	InProcess bool `cbor:"110,keyasint,omitempty"`
+	Alone     bool `cbor:"111,keyasint,omitempty"`
 	// Preemptible is set for all stages of a job with Policy.Preemptible.
 	Preemptible bool `cbor:"130,keyasint,omitempty"`
 }

@@ -58,7 +58,8 @@ type Policy struct {
 	// Retries is the number of runs of one task that may fail because of their hosts before the job
 	// fails. The default is DefaultRetries.
 	Retries int `cbor:"retries,omitempty" json:"retries"`
-	// Tries is how often a shell command that keeps failing is run. The default is once.
+	// Tries is how often a task is run while its program fails, with a growing delay; see RetryDelay. By default a
+	// shell command runs once, and any other program until two nodes have seen the same failure.
 	Tries int `cbor:"tries,omitempty" json:"tries,omitempty"`
 	// Script marks the shell commands of "meshnode submit", which may run for a long time. Each has a
 	// checkpoint, its log includes its standard output, and it is not restarted on a brief silence.

@@ -18,6 +18,7 @@ type assigner struct {
 	cluster *cluster
 	claims  *claimTracker
 	offers  *offerBook
+	retries *retries
 	router  *router
 }
 
@@ -79,7 +80,7 @@ func (a *assigner) assign(now time.Time, o *offer, h *bidder, keys []protocol.Ke
 	if len(keys) == 0 {
 		return award
 	}
-	award.Turn.Voters = worker.VoterFilter(a.plan.votes.voters[keys[0]]...)
+	award.Turn.Voters |= worker.VoterFilter(a.plan.votes.voters[keys[0]]...)
 	if !c.moved {
 		award.Turn.Transfer = c.transfer
 	}
@@ -108,8 +109,11 @@ func (a *assigner) assign(now time.Time, o *offer, h *bidder, keys []protocol.Ke
 // has an offer of its own.
 func (a *assigner) turnFor(k protocol.Key) protocol.Turn {
 	t := TurnOf(a.plan.Manifest, k.Stage, a.took[k.Stage].Mean())
-	t.Memory = max(t.Memory, a.plan.retryMemory(k))
-	t.Failed, t.MayMove = a.attempts(k)
+	ruling := a.retries.rule(k)
+	t.Memory = max(t.Memory, ruling.Memory)
+	t.Failed, t.MayMove = ruling.Spent, ruling.MayMove
+	t.Alone = ruling.Alone
+	t.Voters = a.retries.mustNotSteal(ruling)
 	return t
 }
 
@@ -120,6 +124,7 @@ func TurnOf(m *protocol.Manifest, stage int, estimate time.Duration) protocol.Tu
 	t := protocol.Turn{
 		Submitter: m.Submitter, Queue: m.Policy.Queue, Priority: m.Policy.Priority, Preemptible: m.Preemptible(),
 		Estimate: min(estimate, protocol.MaxEstimate), Cores: needs.Cores, Memory: needs.Memory,
+		InProcess: m.Stages[stage].InProcess(),
 	}
 	if needs.Script {
 		t.Script, t.Submitted, t.Limit = true, m.Created, m.Policy.TimeLimit

@@ -302,6 +302,9 @@ func (s *sim) checkEnd() error {
 			return fmt.Errorf("I1: node %s states root %s, a sequential run gives %s", f.open.By, f.open.Root, want)
 		}
 	}
+	if s.defects != nil {
+		return s.defects.checkEnd(s, all)
+	}
 	expect, end := protocol.Final, all.Ended()
 	switch {
 	case s.seen.cancelled:

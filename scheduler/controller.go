@@ -106,6 +106,9 @@ func (b *batch) applyTimeouts(now time.Time) []Effect {
 // offer offers all ready tasks, and then second runs of those that are slow or badly placed.
 func (b *batch) offer(now time.Time) ([]Effect, wait) {
 	out, why := b.placer.place(now)
+	if why.text == "" {
+		why = b.retries.whyWaiting(now)
+	}
 	out = append(out, b.speculator.takeBack(now)...)
 	return append(out, b.speculator.speculate(now)...), why
 }

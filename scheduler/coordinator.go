@@ -45,8 +45,8 @@ type Steward struct {
 	backoffs *nodeBackoffs
 	claims   *claimTracker
 	offers   *offerBook
-	retries  *retries
 	space    *spaceWait
+	retries  *retries
 	shell    *shellRun
 	once     *onceState
 	rivals   *rivals
@@ -83,8 +83,8 @@ func NewSteward(plan *Plan, self peer.ID, rng *rand.Rand) *Steward {
 	s.backoffs = newNodeBackoffs()
 	s.claims = newClaimTracker(plan, s.history, s.backoffs)
 	s.offers = &offerBook{open: map[uint64]*offer{}}
-	s.retries = newRetries(plan, s.cluster)
 	s.space = newSpaceWait(plan, s.backoffs)
+	s.retries = newRetries(s)
 	s.shell = &shellRun{plan: plan, claims: s.claims}
 	s.once = newOnceState(plan, s.cluster, s.shell)
 	s.rivals = &rivals{plan: plan, history: s.history, claims: s.claims, suspects: map[protocol.Key]bool{}}
@@ -99,7 +99,7 @@ func NewSteward(plan *Plan, self peer.ID, rng *rand.Rand) *Steward {
 	}
 	s.assigner = &assigner{
 		plan: plan, role: &s.role, history: s.history, took: s.took, cluster: s.cluster, claims: s.claims,
-		offers: s.offers, router: s.router,
+		offers: s.offers, retries: s.retries, router: s.router,
 	}
 	s.auction = &auction{
 		plan: plan, rng: rng, history: s.history, took: s.took, cluster: s.cluster,
@@ -110,7 +110,7 @@ func NewSteward(plan *Plan, self peer.ID, rng *rand.Rand) *Steward {
 		plan: plan, history: s.history, took: s.took, cluster: s.cluster, claims: s.claims, offers: s.offers,
 		router: s.router, selector: s.selector, assigner: s.assigner, auction: s.auction,
 	}
-	s.judge = &judge{plan: plan, cluster: s.cluster, claims: s.claims}
+	s.judge = &judge{plan: plan, cluster: s.cluster, claims: s.claims, retries: s.retries}
 	s.chooseController()
 	return s
 }
@@ -190,6 +190,7 @@ func (s *Steward) Received(now time.Time, r *protocol.Receipt) []Effect {
 	s.took[r.Task.Stage].add(r.Took)
 	s.backoffs.delivered(r.Worker)
 	s.space.progressed()
+	s.retries.received(now, r)
 	s.rivals.received(r)
 	if !s.role.acting {
 		return nil
@@ -199,7 +200,7 @@ func (s *Steward) Received(now time.Time, r *protocol.Receipt) []Effect {
 
 // FailedRun handles a failed run that has just entered the ledger.
 func (s *Steward) FailedRun(now time.Time, by peer.ID, run *protocol.Failure) {
-	s.retries.failed(now, run)
+	s.retries.failed(now, by, run)
 	s.space.failed(by, run)
 	s.history.note(now, protocol.Event{Kind: protocol.EventFailed, Tasks: []protocol.Key{run.Task}, Peer: by, Text: protocol.Cut(run.Text, protocol.MaxName)})
 	s.claims.failed(by, run)

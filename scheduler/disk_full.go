@@ -4,7 +4,6 @@ import (
 	"time"
 
 	"github.com/meshnode/meshnode/protocol"
-	"github.com/meshnode/meshnode/scheduler/internal/worker"
 )
 
 // A full disk affects only its own node. Other nodes run the tasks, and copies go where there is
@@ -28,15 +27,4 @@ func OutputWait(m *protocol.Manifest, stage int, ran time.Duration) time.Duratio
 		return max(minOnceOutputWait, ran)
 	}
 	return max(minOutputWait, ran)
-}
-
-func lackedRoom(run *protocol.Failure) bool {
-	return run.Kind == protocol.FailHost && run.Code == protocol.NoRoom
-}
-
-// blamesHost reports whether a failure suggests that its node is broken.
-func blamesHost(run *protocol.Failure) bool {
-	lackedResources := run.Memory > 0 || lackedRoom(run)
-	byProgram := worker.IsUnavailable(run) || triesAgain(run)
-	return run.Kind == protocol.FailHost && !lackedResources && !byProgram
 }

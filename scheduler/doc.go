@@ -47,7 +47,7 @@
 //   - Who holds which task: claim*.go, offers.go and assign.go.
 //   - Which nodes are asked, and which bids win: cluster.go, strategy.go, backoffs.go, locality.go, router.go,
 //     transfer.go and spill.go.
-//   - Failed runs: retry.go, attempts.go, space.go, disk_full.go and judge.go.
+//   - Failed runs: retry*.go, refund.go, crash.go, attempts.go, space.go, disk_full.go and judge.go.
 //   - Backup runs of slow tasks, which a service does without: speculate.go and take_back.go.
 //   - The runs of two sides of a partition: rivals.go stops one, reopen.go objects to a failure, and
 //     premature.go waits for the result of a success.
@@ -62,6 +62,7 @@
 //	repair       [Repair] restores missing copies.
 //	quorum       [Access] reads or writes one replicated entry, and [Promises] is the state of a replica.
 //	rendezvous   [Rank] orders the nodes for a job, a piece of content or an entry.
+//	failure      The policy for failed runs: attempts, delays, blame and crashes.
 //	member       [Node] describes a node, and says which tasks it can run.
 //	effect       Each kind of [Effect].
 //

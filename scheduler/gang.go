@@ -132,6 +132,9 @@ func (g *gang) tick(now time.Time) (out []Effect, waiting string) {
 	if len(nodes) < g.ranks() {
 		return append(out, g.leaveQueues()...), g.whyTooFew(keys[0].Stage, nodes)
 	}
+	if admitted := g.retries.admitted(now, keys[0], nodes); len(admitted) >= g.ranks() {
+		nodes = admitted
+	}
 	if g.id == 0 || g.task.Stage != keys[0].Stage {
 		out = append(out, g.leaveQueues()...)
 		g.gangWait = gangWait{id: g.rng.Uint64() | 1, asked: map[peer.ID]seatQuery{}}
@@ -159,7 +162,7 @@ func (g *gang) eligible(k protocol.Key) []Node {
 	nodes := slices.DeleteFunc(g.cluster.capable(k.Stage), func(n Node) bool {
 		return n.Guest || g.space.bars(n.ID) || g.leftOut[n.ID] != ""
 	})
-	if large := member.WithMemory(nodes, g.plan.retryMemory(k)); len(large) >= g.ranks() {
+	if large := member.WithMemory(nodes, g.retries.rule(k).Memory); len(large) >= g.ranks() {
 		return large
 	}
 	return nodes
@@ -221,7 +224,7 @@ func (g *gang) chooseReady(now time.Time, nodes []Node) []Node {
 	if len(ready) < g.ranks() {
 		return nil
 	}
-	failed, stationary := g.plan.failedOn(g.task), slices.DeleteFunc(slices.Clone(ready), func(n Node) bool { return n.Portable })
+	failed, stationary := g.retries.rule(g.task).Tried, slices.DeleteFunc(slices.Clone(ready), func(n Node) bool { return n.Portable })
 	drawback := func(n Node) int {
 		switch {
 		case failed[n.ID]:
@@ -237,10 +240,6 @@ func (g *gang) chooseReady(now time.Time, nodes []Node) []Node {
 	slices.SortStableFunc(ready, func(a, b Node) int {
 		return cmp.Or(cmp.Compare(g.places.at[a.ID].Stops, g.places.at[b.ID].Stops), drawback(a)-drawback(b))
 	})
-	awaitsOthers := len(failed) < len(nodes) && now.Sub(g.retries.failedAt[g.task]) < elsewhereWait
-	if failed[ready[0].ID] && awaitsOthers {
-		return nil
-	}
 	return ready[:g.ranks()]
 }
 
@@ -275,6 +274,7 @@ func (g *gang) awardSeats(now time.Time) []Effect {
 		return g.releaseSeats()
 	}
 	first := o.asked[0]
+	g.retries.seats[g.task] = slices.Clone(o.asked)
 	preempts := slices.ContainsFunc(o.asked, func(id peer.ID) bool { return g.places.at[id].Stops > 0 })
 	award := g.assigner.assign(now, o, &bidder{id: first, ends: []time.Duration{0}, preempts: preempts}, o.keys, claim{by: first})
 	award.Reservation, award.Others = g.attempt, o.asked[1:]

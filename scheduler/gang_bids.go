@@ -127,7 +127,7 @@ func (g *gang) whyQueued() string {
 	return text + "; " + Reasons(busy, func(n *Node) string {
 		switch t, known := g.places.at[n.ID]; {
 		case !known:
-			return cmp.Or(g.backoffs.refused[n.ID], "it did not respond")
+			return cmp.Or(g.backoffs.refused[n.ID], g.retries.reason(n.ID), "it did not respond")
 		case t.Blocked:
 			return blockedReason
 		}

@@ -22,6 +22,7 @@ type judge struct {
 	plan    *Plan
 	cluster *cluster
 	claims  *claimTracker
+	retries *retries
 
 	idleSince time.Time // since when a stopped job has had no claims
 }
@@ -62,62 +63,16 @@ func (j *judge) failure(now time.Time) []Effect {
 	return nil
 }
 
-// verdict returns the run with which task k fails the job, or nil. A failure is attributed to the
-// program once two nodes have seen it, or the only node that can run the task.
-func (j *judge) verdict(k protocol.Key) *protocol.Fact {
-	failures := j.plan.Ledger.Failures(k)
-	if digest, known := j.plan.InputsDigest(k); known { // failures on other inputs prove nothing
-		failures = slices.DeleteFunc(failures, func(f *protocol.Fact) bool { return f.Run.Inputs != digest })
-	}
-	seen := map[string]map[peer.ID]bool{}
-	runs, broken, last := 0, map[peer.ID]bool{}, (*protocol.Fact)(nil)
-	outOfMemory := 0
-	for _, f := range failures {
-		if f.Run.Memory > 0 { // the next run reserves more
-			if outOfMemory++; outOfMemory > maxMemoryRetries {
-				return f
-			}
-			continue
-		}
-		if !f.Run.Kind.Deterministic() {
-			if blamesHost(f.Run) {
-				runs++
-				broken[f.By] = true
-				last = f
-			}
-			continue
-		}
-		evidence := fmt.Sprint(f.Run.Kind, f.Run.Code)
-		if seen[evidence] == nil {
-			seen[evidence] = map[peer.ID]bool{}
-		}
-		seen[evidence][f.By] = true
-		if len(seen[evidence]) >= min(2, max(1, len(j.plan.votes.eligible(k, j.cluster.capable(k.Stage))))) {
-			return f
-		}
-	}
-	if j.retriesExhausted(k, runs, broken) {
-		return last
-	}
-	return nil
-}
-
-// retriesExhausted reports whether a task's host failures should fail the job. The task must have
-// used up its retries, either on that many broken nodes or on all nodes that can run it. One broken
-// node does not fail a job while others remain. A lack of space is left to spaceWait.
-func (j *judge) retriesExhausted(k protocol.Key, runs int, broken map[peer.ID]bool) bool {
-	most := j.plan.Manifest.Policy.WithDefaults().Retries
-	if runs < most {
-		return false
-	}
-	untried := func(n Node) bool { return !broken[n.ID] }
-	return len(broken) >= most || !slices.ContainsFunc(j.plan.votes.eligible(k, j.cluster.capable(k.Stage)), untried)
-}
+// verdict returns the run with which task k fails the job, or nil.
+func (j *judge) verdict(k protocol.Key) *protocol.Fact { return j.retries.rule(k).Fatal }
 
 // failureMessage formats the message for a task that fails the job. If the task read only one file, the
 // message starts with that file's name.
 func (p *Plan) failureMessage(k protocol.Key, f *protocol.Fact) string {
 	why := cmp.Or(f.Run.Reason, f.Run.Text)
+	if f.Run.Crash != 0 {
+		why = p.WhyGivenUp(k)
+	}
 	text := fmt.Sprintf("task %s of stage %q failed on node %s: %s", k, p.Manifest.Stages[k.Stage].Name, f.By, why)
 	if f.Run.Input != "" {
 		text = f.Run.Input + ": " + text

@@ -111,7 +111,7 @@ func (sel *selector) localTasks(now time.Time, keys []protocol.Key, eligible []N
 		return nil, nil
 	}
 	held := sel.claims.perNode()
-	open := sel.askable(now, stage, eligible, held)
+	open := sel.askable(now, stage, sel.retries.admitted(now, keys[0], eligible), held)
 	sel.sortByLoad(open, held)
 	for i, n := range open {
 		local := slices.DeleteFunc(slices.Clone(keys), func(k protocol.Key) bool { return !slices.Contains(sel.router.locality.located(k), n.ID) })

@@ -2,9 +2,13 @@ package scheduler
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
+	"github.com/libp2p/go-libp2p/core/peer"
+
 	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/scheduler/internal/failure"
 	"github.com/meshnode/meshnode/scheduler/internal/timing"
 )
 
@@ -26,7 +30,8 @@ type inputBackoff struct {
 	lost  protocol.CID
 }
 
-// retries holds the timing of the next runs of failed tasks. The failures themselves are in the ledger.
+// retries applies package failure to a job: it presents each task's case, and holds the timing of the next runs.
+// The failures themselves are in the ledger.
 //
 // Invariants:
 //   - A task that cannot read an input is delayed by at most maxInputBackoff, and never given up.
@@ -34,37 +39,124 @@ type inputBackoff struct {
 type retries struct {
 	plan    *Plan
 	cluster *cluster
+	claims  *claimTracker
+	space   *spaceWait
+	blame   *failure.Blame
 
 	failedAt  map[protocol.Key]time.Time    // the last failure of each task
+	attempts  map[protocol.Key]time.Time    // when the next attempt of a task is due
 	inputs    map[protocol.Key]inputBackoff // tasks that could not read an input
 	unchecked map[protocol.Key]bool         // such failures that checkInputs has not seen yet
+
+	delivered     map[peer.ID]time.Time      // see workedAt
+	unavailable   map[peer.ID]bool           // the nodes whose latest run found them unable to run the job
+	seats         map[protocol.Key][]peer.ID // the nodes of the latest award of each unfinished task with ranks
+	mayOweRefunds bool                       // see Steward.refund
 }
 
-func newRetries(plan *Plan, cluster *cluster) *retries {
+func newRetries(s *Steward) *retries {
 	return &retries{
-		plan: plan, cluster: cluster,
-		failedAt:  map[protocol.Key]time.Time{},
-		inputs:    map[protocol.Key]inputBackoff{},
-		unchecked: map[protocol.Key]bool{},
+		plan: s.plan, cluster: s.cluster, claims: s.claims, space: s.space, blame: failure.NewBlame(s.plan.Manifest),
+		failedAt:    map[protocol.Key]time.Time{},
+		attempts:    map[protocol.Key]time.Time{},
+		inputs:      map[protocol.Key]inputBackoff{},
+		unchecked:   map[protocol.Key]bool{},
+		delivered:   map[peer.ID]time.Time{},
+		unavailable: map[peer.ID]bool{},
+		seats:       map[protocol.Key][]peer.ID{},
 	}
 }
 
-// failed records a failed run.
-func (r *retries) failed(now time.Time, run *protocol.Failure) {
-	r.failedAt[run.Task] = now
-	if run.Kind != protocol.FailInput {
+// rule returns the ruling on task k.
+func (r *retries) rule(k protocol.Key) failure.Ruling {
+	p := r.plan
+	c := failure.Case{
+		Manifest: p.Manifest, Runs: p.Ledger.Failures(k), Blame: r.blame, Crowded: p.Ledger.facts.failed >= maxFailures/2,
+		Voided: slices.ContainsFunc(p.Ledger.tasks.get(k).receipts, p.merger.isVoided),
+	}
+	if len(c.Runs) == 0 && p.Manifest.Policy.Tries < 2 {
+		return failure.Ruling{}
+	}
+
+	if digest, known := p.InputsDigest(k); known { // failures on other inputs prove nothing
+		c.Runs = slices.DeleteFunc(c.Runs, func(f *protocol.Fact) bool { return f.Run.Inputs != digest })
+	}
+	for _, n := range r.eligible(k) {
+		c.Capable = append(c.Capable, n.ID)
+	}
+	return failure.Judge(c)
+}
+
+// failed records a failed run that has just entered the ledger.
+func (r *retries) failed(now time.Time, by peer.ID, run *protocol.Failure) {
+	k := run.Task
+	r.failedAt[k] = now
+	r.blameFor(failure.Where(r.plan.Manifest, &protocol.Fact{By: by, Run: run}), run)
+	switch fault := failure.FaultOf(run); {
+	case fault == failure.Program:
+		r.attempts[k] = now.Add(r.rule(k).Delay)
+	case fault == failure.Unavailable:
+		r.unavailable[by] = true
+	case run.Kind == protocol.FailInput:
+		times := r.inputs[k].times
+		wait := timing.Backoff(minInputBackoff, times, maxInputBackoff)
+		r.inputs[k] = inputBackoff{times: times + 1, until: now.Add(wait), lost: run.Lost}
+		r.unchecked[k] = true
+	}
+}
+
+// blameFor passes a failed run to the Blame. The run's record may have arrived after the end of its task.
+func (r *retries) blameFor(on peer.ID, run *protocol.Failure) {
+	k := run.Task
+	if len(r.plan.Manifest.Stages[k.Stage].Steps) == 0 {
 		return
 	}
-	times := r.inputs[run.Task].times
-	wait := timing.Backoff(minInputBackoff, times, maxInputBackoff)
-	r.inputs[run.Task] = inputBackoff{times: times + 1, until: now.Add(wait), lost: run.Lost}
-	r.unchecked[run.Task] = true
+	r.blame.Failed(on, run)
+
+	ranThere := func(e entry) bool { return e.open.Worker == on }
+	isProof := r.plan.succeeded(k) && r.nodesNeeded(k) == 1 && !slices.ContainsFunc(r.plan.Ledger.tasks.get(k).receipts, ranThere)
+	switch {
+	case isProof:
+		r.blame.Proved(k)
+		r.mayOweRefunds = r.plan.failedCommands > 0
+	case r.plan.isDone(k) || r.plan.withdrawn(k):
+		r.blame.Ended(k)
+	}
+}
+
+// received records a receipt that has just entered the ledger.
+func (r *retries) received(now time.Time, receipt *protocol.Receipt) {
+	k := receipt.Task
+	if len(r.plan.Manifest.Stages[k.Stage].Steps) == 0 {
+		return // even a broken node can link results
+	}
+	nodes := append(r.seats[k], receipt.Worker)
+	for _, id := range nodes {
+		r.delivered[id] = now
+		delete(r.unavailable, id)
+	}
+
+	outcome := receipt.Outcome()
+	knowsAllNodes := len(nodes) >= r.nodesNeeded(k)
+	if outcome.FailedItems > 0 || outcome.Skipped || outcome.Reused || !knowsAllNodes {
+		r.blame.Ended(k)
+	} else {
+		r.blame.Succeeded(k, nodes...)
+	}
+	delete(r.seats, k)
+	delete(r.attempts, k)
+	mayHaveProved := len(r.plan.Ledger.facts.runs[k]) > 0
+	if mayHaveProved || r.blame.Blames(receipt.Worker) {
+		r.mayOweRefunds = r.plan.failedCommands > 0
+	}
 }
 
 // delayed reports whether task k must not be retried yet.
-func (r *retries) delayed(now time.Time, k protocol.Key) bool { return r.inputs[k].until.After(now) }
+func (r *retries) delayed(now time.Time, k protocol.Key) bool {
+	return r.inputs[k].until.After(now) || r.attempts[k].After(now)
+}
 
-// nodeJoined ends all delays, because the new node may have a missing input.
+// nodeJoined ends the waits for inputs, because the new node may have a missing input.
 func (r *retries) nodeJoined() { clear(r.inputs) }
 
 // missingInput describes an input that was unavailable at least twice, or returns "".
@@ -93,17 +185,4 @@ func (r *retries) checkInputs() []Effect {
 	}
 	clear(r.unchecked)
 	return out
-}
-
-// maxMemoryRetries bounds the runs of a task that end for lack of memory. Each one doubles the
-// reservation, so only nodes that disagree about the largest node can reach it.
-const maxMemoryRetries = 16
-
-// retryMemory returns the bytes that task k must reserve because of its failed runs, or 0.
-func (p *Plan) retryMemory(k protocol.Key) int64 {
-	most := int64(0)
-	for _, f := range p.Ledger.Failures(k) {
-		most = max(most, f.Run.Memory)
-	}
-	return most
 }

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/libp2p/go-libp2p/core/peer"
+
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/scheduler/internal/lists"
 )
@@ -106,6 +108,9 @@ func (s *schedule) followTimetable(at time.Time) []Effect {
 // forgetPast forgets the failures of the runs other than the open one, which are not retried.
 func (r *retries) forgetPast(open int) {
 	maps.DeleteFunc(r.failedAt, func(k protocol.Key, _ time.Time) bool { return k.Index != open })
+	maps.DeleteFunc(r.attempts, func(k protocol.Key, _ time.Time) bool { return k.Index != open })
+	maps.DeleteFunc(r.seats, func(k protocol.Key, _ []peer.ID) bool { return r.plan.Ledger.pruned(k) })
+	r.blame.Forget(r.plan.Ledger.pruned)
 	maps.DeleteFunc(r.inputs, func(k protocol.Key, _ inputBackoff) bool { return k.Index != open })
 }
 

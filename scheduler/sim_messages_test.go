@@ -84,6 +84,7 @@ func (n *simNode) deliver(from peer.ID, m protocol.Message) {
 		if len(m.Tasks) == 0 || n.begins() {
 			own := *m
 			own.Tasks = n.mine(m.Tasks)
+			n.s.defects.accept(n, own.Tasks, &own.Turn)
 			n.perform(n.worker.Awarded(now, from, &own, n.needs))
 			n.mutateAward(m)
 		}
@@ -98,6 +99,7 @@ func (n *simNode) deliver(from peer.ID, m protocol.Message) {
 		if len(m.Tasks) == 0 || n.begins() {
 			own := *m
 			own.Tasks = n.mine(m.Tasks)
+			n.s.defects.accept(n, own.Tasks, &own.Turn)
 			n.perform(n.worker.Looted(now, from, &own, n.needs))
 		}
 		return

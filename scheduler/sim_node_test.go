@@ -57,7 +57,7 @@ func simNeeds(protocol.Key) protocol.Needs { return protocol.Needs{} }
 
 // needs returns a task's requirements, including whether another node may steal it.
 func (n *simNode) needs(k protocol.Key) protocol.Needs {
-	if n.s.resources || n.s.service != nil || n.s.lab != nil {
+	if n.s.resources || n.s.service != nil || n.s.lab != nil || n.s.defects != nil {
 		return NeedsOf(n.s.m, k.Stage)
 	}
 	return protocol.Needs{Pinned: isOnce(n.s.m, k.Stage)}

@@ -37,7 +37,7 @@ func (n *simNode) begin(e Start) {
 	}
 	span := &simSpan{start: e, todo: []Start{e}}
 	for _, t := range e.Then {
-		span.todo = append(span.todo, Start{Job: e.Job, Task: t.Task, Inputs: t.Inputs})
+		span.todo = append(span.todo, Start{Job: e.Job, Task: t.Task, Inputs: t.Inputs, Failed: e.Failed, MayMove: e.MayMove})
 	}
 	for _, t := range span.todo {
 		if n.spans[t.Task] != nil {

@@ -141,7 +141,7 @@ func (n *simNode) run(e Start) time.Duration {
 	if s.overruns > 0 && s.rng.Float64() < s.overruns {
 		took = s.upTo(time.Second)
 	}
-	return took
+	return s.defects.started(n, e, took)
 }
 
 // conclude ends a run with a receipt, with a failure from the scenario, or with an input that no
@@ -173,6 +173,9 @@ func (n *simNode) failure(e Start) *protocol.Failure {
 	s := n.s
 	if s.lab.outcome(n, e.Task) == hostFails {
 		return &protocol.Failure{Kind: protocol.FailHost}
+	}
+	if f := s.defects.failure(n, e); f != nil {
+		return f
 	}
 	if s.failing[e.Task] {
 		return &protocol.Failure{Kind: protocol.FailExit, Code: 3}
@@ -235,6 +238,10 @@ func (n *simNode) finish(e Start, took time.Duration) {
 	if s.stores != nil {
 		r.Size = s.stores.results[e.Task]
 		s.stores.sizes[r.Result] = r.Size
+	}
+	if s.defects.fails(n, e.Task) {
+		r.Result = protocol.NewCID(protocol.CodecRaw, []byte(fmt.Sprint("failed ", r.Result)))
+		r.AddOutcome(protocol.Outcome{FailedItems: 1})
 	}
 	succeeded := s.lab.finish(n, e, &r)
 	signed := protocol.SignedReceipt{Body: protocol.Encode(r)}

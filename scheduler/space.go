@@ -10,6 +10,7 @@ import (
 
 	"github.com/meshnode/meshnode/internal/base/quantity"
 	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/scheduler/internal/failure"
 )
 
 // A job is out of space if none of its tasks runs, and no node that could run the next has room for it.
@@ -77,7 +78,7 @@ func (w *spaceWait) bid(from peer.ID, b *protocol.Bid) {
 
 // failed notes a failed run. An at-most-once task has only one node to wait for, and its result is never shed.
 func (w *spaceWait) failed(by peer.ID, run *protocol.Failure) {
-	if lackedRoom(run) && !w.plan.available(run.Task) && !w.plan.Manifest.Policy.Once {
+	if failure.FaultOf(run) == failure.Space && !w.plan.available(run.Task) && !w.plan.Manifest.Policy.Once {
 		w.short[by] = shortNode{why: run.Text, failed: true}
 	}
 }
@@ -152,7 +153,7 @@ func (w *spaceWait) blockers(capable func(stage int) []Node) (short []Node) {
 	}
 	failures := w.plan.Ledger.Failures(keys[0])
 	for _, n := range w.plan.votes.eligible(keys[0], capable(keys[0].Stage)) {
-		broke := func(f *protocol.Fact) bool { return f.By == n.ID && blamesHost(f.Run) }
+		broke := func(f *protocol.Fact) bool { return f.By == n.ID && failure.FaultOf(f.Run) == failure.Node }
 		if _, isShort := w.short[n.ID]; isShort {
 			short = append(short, n)
 		} else if w.backoffs.refused[n.ID] == "" && !slices.ContainsFunc(failures, broke) {

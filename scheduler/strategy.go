@@ -46,14 +46,13 @@ func (sel *selector) finished(now time.Time, c claim) {
 // nodes that were just full or refused, and those that are too far from the task's data. It includes
 // nodes on which the task has failed only after no other was available for a while.
 func (sel *selector) candidates(now time.Time, k protocol.Key, capable []Node) []Node {
-	failed := sel.plan.failedOn(k)
-	capable = member.WithMemory(capable, sel.plan.retryMemory(k))
+	ruling := sel.retries.rule(k)
+	failed := ruling.Tried
+	capable = member.WithMemory(sel.retries.admitted(now, k, capable), ruling.Memory)
 	held := sel.claims.perNode()
 	open := sel.askable(now, k.Stage, capable, held)
 	if fresh := slices.DeleteFunc(slices.Clone(open), func(n Node) bool { return failed[n.ID] }); len(fresh) > 0 {
 		open = fresh
-	} else if len(failed) < len(capable) && now.Sub(sel.retries.failedAt[k]) < elsewhereWait {
-		return nil
 	}
 	if len(open) > 0 && len(failed) == 0 {
 		g := sel.router.survey(now, k, capable)
@@ -91,17 +90,6 @@ func (sel *selector) stationaryFirst(nodes []Node, held map[peer.ID]int) []Node 
 	return nodes
 }
 
-// failedOn returns the nodes that task k should avoid, because it has failed there.
-func (p *Plan) failedOn(k protocol.Key) map[peer.ID]bool {
-	failed := map[peer.ID]bool{}
-	for _, f := range p.Ledger.Failures(k) {
-		if f.Run.Memory == 0 { // otherwise the same node will do, with a larger reservation
-			failed[f.By] = true
-		}
-	}
-	return failed
-}
-
 // askable returns the nodes that can be sent an offer now, and are expected to have room.
 func (sel *selector) askable(now time.Time, stage int, nodes []Node, held map[peer.ID]int) []Node {
 	asked := sel.offers.awaited()
@@ -132,9 +120,6 @@ func (sel *selector) runLocally(k protocol.Key, open []Node, held map[peer.ID]in
 	}
 	return nil
 }
-
-// elsewhereWait is how long a failed task waits for a node on which it has not failed.
-const elsewhereWait = 5 * time.Second
 
 // nearFirst moves up to n of the nodes in near to the front.
 func nearFirst(nodes []Node, near []peer.ID, n int) []Node {

@@ -63,7 +63,7 @@ func (a *auction) whyRefused(stage int, asked []Node) wait {
 	}
 	needs := NeedsOf(a.plan.Manifest, stage)
 	reasons := Reasons(asked, func(n *Node) string {
-		return cmp.Or(n.Can(needs), a.backoffs.refused[n.ID], a.space.reason(n.ID), a.tickets.reason(n.ID))
+		return cmp.Or(n.Can(needs), a.backoffs.refused[n.ID], a.space.reason(n.ID), a.retries.reason(n.ID), a.tickets.reason(n.ID))
 	})
 	if a.plan.traits.Scripts && a.tickets.place() > 0 {
 		return wait{"queued; " + reasons, protocol.CauseOther}

@@ -27,7 +27,7 @@ type Start struct {
 	// GPUs and Memory are reserved for the tasks until the end of the last one is reported.
 	GPUs   []protocol.GPU
 	Memory int64
-	// Failed and MayMove are those of a script; see protocol.Turn.
+	// Failed and MayMove are as in protocol.Turn.
 	Failed  int
 	MayMove bool
 }

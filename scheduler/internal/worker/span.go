@@ -26,7 +26,7 @@ const (
 func (w *Worker) dequeueSpan(x *workItem) []workItem {
 	length := x.turn.Estimate
 	short := 0 < length && length <= ShortTask
-	runsAlone := x.needs.Pinned || x.needs.Script
+	runsAlone := x.needs.Pinned || x.needs.Script || x.turn.Alone
 	if !short || runsAlone || len(w.calls.waiting) > 0 {
 		return nil
 	}
@@ -43,7 +43,8 @@ func (w *Worker) dequeueSpan(x *workItem) []workItem {
 // canFollow reports whether x can run in the span of head, on the resources that head reserves.
 func (x *workItem) canFollow(head *workItem) bool {
 	sameStage := x.job == head.job && x.task.Stage == head.task.Stage
-	return sameStage && x.turn.Memory <= head.turn.Memory
+	sameAttempt := x.turn.Failed == head.turn.Failed && x.turn.MayMove == head.turn.MayMove
+	return sameStage && sameAttempt && !x.turn.Alone && x.turn.Memory <= head.turn.Memory
 }
 
 // start returns the effect that runs x and the rest of its span.

@@ -2,7 +2,7 @@
 //
 // [Worker] is the only machine, apart from the [Health] of a replica. Its parts are:
 //
-//   - Bids, and the life of a task: worker.go, claims.go, span.go, yield.go, drain.go, decline.go, once.go and replica*.go.
+//   - Bids, and the life of a task: worker.go, claims.go, span.go, alone.go, yield.go, drain.go, decline.go, once.go and replica*.go.
 //   - The queue of small tasks: queue.go, fair_share.go, spare_slot.go and steal.go.
 //   - The waitlist of scripts and large tasks: waitlist*.go, forecast.go and memory.go.
 //   - The seats of ranks: seats.go and seat_tickets.go.
@@ -85,10 +85,11 @@ type Worker struct {
 	thief    thief
 	lifeline []lifeline
 
-	declined declinedJobs
-	draining bool   // it accepts no more tasks
-	paused   bool   // it accepts no tasks or calls until Resume
-	full     string // the reason that there is no space for results, or ""
+	declined   declinedJobs
+	clearUntil time.Time // see clearFor
+	draining   bool      // it accepts no more tasks
+	paused     bool      // it accepts no tasks or calls until Resume
+	full       string    // the reason that there is no space for results, or ""
 }
 
 type reservation struct {
@@ -149,6 +150,7 @@ func NewWorkerWith(has protocol.Needs, rng *rand.Rand) *Worker {
 func (w *Worker) Offered(now time.Time, from peer.ID, o *protocol.Offer, missing int64, refusal string) []effect.Effect {
 	w.expire(now)
 	w.waitlist.heardFrom(from)
+	refusal = cmp.Or(refusal, w.refusalForSuspects(now, &o.Turn))
 	if d, ok := w.declined[o.Job]; ok {
 		refusal = d.why
 	}
@@ -359,7 +361,7 @@ func (w *Worker) fill(now time.Time) []effect.Effect {
 		grant, free := w.pool.Find(d.Request)
 		fits := free && cores+d.cores <= w.slots
 		taken := !free && d.Exclusive() && !w.preempt.couldFree(d)
-		if taken || w.preempt.hasLostRoom(&next, fits) {
+		if taken || w.mustGiveBack(now, &next) || w.preempt.hasLostRoom(&next, fits) {
 			w.queue = w.queue[1:]
 			back.add(next.job, next.task)
 			continue
