@@ -73,6 +73,10 @@ type Config struct {
 	// IPFSListen is the multiaddr of that host. The default is a random port on loopback.
 	IPFSListen string
 
+	// NoCrashOutput keeps the node from calling [runtime/debug.SetCrashOutput], which would replace the program's own
+	// file. The node then cannot tell that it has crashed, so a task that crashes it is never given up.
+	NoCrashOutput bool
+
 	Logger *slog.Logger // the default discards everything
 
 	// Guests is a pool of child processes to share with other nodes in this process. A machine needs

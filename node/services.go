@@ -28,6 +28,7 @@ import (
 	"github.com/meshnode/meshnode/internal/doctor/actors"
 	"github.com/meshnode/meshnode/internal/doctor/events"
 	"github.com/meshnode/meshnode/internal/doctor/exposure"
+	"github.com/meshnode/meshnode/internal/exec/crash"
 	"github.com/meshnode/meshnode/internal/exec/envcache"
 	"github.com/meshnode/meshnode/internal/exec/envsetup"
 	"github.com/meshnode/meshnode/internal/exec/image/imagecache"
@@ -120,6 +121,7 @@ type services struct {
 	children     *subprocess.Pool
 	tenants      *tenant.Set // nil if the node runs no commands
 	offer        *offer
+	crashes      *crash.Watch // may be nil
 	runner       *task.Runner
 	environments *envcache.Trees
 	ledgers      *ledger.Store
@@ -163,7 +165,7 @@ func (n *Node) openServices() (err error) {
 	}
 	for _, open := range []func() error{n.openData, n.openJobs, n.openPause, n.openEvents} {
 		if err := open(); err != nil {
-			return errors.Join(err, n.mesh.Close(), n.store.Close())
+			return errors.Join(err, n.crashes.Close(), n.mesh.Close(), n.store.Close())
 		}
 	}
 	return nil
@@ -320,13 +322,14 @@ func (n *Node) openJobs() (err error) {
 	}
 	n.environments = envcache.NewTrees(dir, n.content.OpenFileSets)
 	recorder := usage.NewRecorder(n.group)
+	n.crashes = n.watchCrashes()
 	n.runner = task.NewRunner(task.Config{
 		Checkpoints: n.checkpoints, Returned: returned, Leftovers: n.leftovers, Residents: n.children,
 		Store: n.store, Subprocesses: n.subprocesses(), Tenants: n.tenants, Funcs: funcs, Dir: c.path(tasksDir), Key: n.cluster.Key(),
 		Inputs: executor.Inputs{Replicas: n.replicas, Logger: log}, SortMemory: c.sortMemory(),
 		Host:   task.Host{Dir: c.Dir, Name: n.cluster.Name(), Memory: c.Memory},
 		Memory: resource.NewBudget(c.Memory), Usage: recorder, Disk: c.TaskDisk, Mounter: mounter,
-		Environments: &envsetup.Provider{Trees: n.environments}, Link: n.content.LinkFile,
+		Environments: &envsetup.Provider{Trees: n.environments}, Link: n.content.LinkFile, Crashes: n.crashes,
 		Images: task.Images{Cache: imagecache.New(imagecache.Config{NodeDir: c.Dir, Group: n.group}), Holders: n.replicas.SourcesOf},
 	})
 
@@ -475,5 +478,5 @@ func (n *Node) closeServices() error {
 	if names := n.runner.AbandonedFuncs(); len(names) > 0 {
 		strayErr = fmt.Errorf("%w: %s", ErrStray, strings.Join(names, ", "))
 	}
-	return errors.Join(ipfsErr, n.mesh.Close(), n.store.Close(), strayErr)
+	return errors.Join(ipfsErr, n.crashes.Close(), n.mesh.Close(), n.store.Close(), strayErr)
 }

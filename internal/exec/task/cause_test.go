@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/meshnode/meshnode/internal/dataflow/ops"
+	"github.com/meshnode/meshnode/internal/exec/gofunc"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -18,7 +19,7 @@ func TestCauseOfReturnedError(t *testing.T) {
 		errors.New("unknown operation"): protocol.CauseOther,
 	} {
 		f := func(context.Context, io.Reader, io.Writer, io.Writer) error { return returned }
-		_, err := runFunc(t.Context(), &abandonedFuncs{}, "f", f, protocol.Limits{}, io.Discard, strings.NewReader(""), io.Discard)
+		_, err := runFunc(t.Context(), &gofunc.Caller{}, "f", f, protocol.Limits{}, io.Discard, strings.NewReader(""), io.Discard)
 		if got := failedIn("", err).Cause(); got != want {
 			t.Errorf("%v: the cause is %q, want %q", returned, got, want)
 		}

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/libp2p/go-libp2p/core/peer"
+
 	"github.com/meshnode/meshnode/internal/dataflow/record"
 	"github.com/meshnode/meshnode/internal/dataflow/shuffle"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
@@ -24,6 +26,8 @@ type Failed struct {
 	Item   *protocol.FailedItem // see BlameItem
 	// Input and Reason are the parts of Text; see protocol.Failure. Only the Runner sets them.
 	Input, Reason string
+	Last          bool    // see protocol.Failure
+	Rank          peer.ID // see protocol.Failure
 
 	cause error
 }

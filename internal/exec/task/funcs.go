@@ -8,6 +8,7 @@ import (
 
 	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/base/stream"
+	"github.com/meshnode/meshnode/internal/exec/gofunc"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -16,7 +17,7 @@ var errOutput = errors.New("output limit")
 
 // runFunc runs an in-process function as a program and returns its log. It reports failures in the
 // same form as a subprocess.
-func runFunc(ctx context.Context, strays *abandonedFuncs, name string, f Func, limits protocol.Limits,
+func runFunc(ctx context.Context, strays *gofunc.Caller, name string, f Func, limits protocol.Limits,
 	listener io.Writer, in io.Reader, out io.Writer) ([]byte, error) {
 	limits = subprocess.WithDefaults(limits)
 	timed, cancel := context.WithTimeout(ctx, limits.Timeout)
@@ -28,7 +29,7 @@ func runFunc(ctx context.Context, strays *abandonedFuncs, name string, f Func, l
 		}
 		return out.Write(p)
 	}
-	err := strays.call(timed, name, f, stream.UntilDone(timed, in.Read), stream.UntilDone(timed, limited), io.MultiWriter(log, listener))
+	err := strays.Call(timed, name, f, stream.UntilDone(timed, in.Read), stream.UntilDone(timed, limited), io.MultiWriter(log, listener))
 	switch {
 	case printed > limits.Output:
 		err = &subprocess.Error{Kind: protocol.FailOutput, Text: fmt.Sprintf("printed more than its limit of %d bytes", limits.Output)}

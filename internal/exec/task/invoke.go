@@ -4,6 +4,8 @@ import (
 	"context"
 	"io"
 	"strings"
+
+	"github.com/meshnode/meshnode/internal/exec/crash"
 )
 
 // Invoke calls a registered function outside of a job, with no input or output; ctx carries its
@@ -14,5 +16,6 @@ func (r *Runner) Invoke(ctx context.Context, name string, log io.Writer) (found 
 	if !found {
 		return false, nil
 	}
-	return true, r.abandoned.call(ctx, name, f, strings.NewReader(""), io.Discard, log)
+	defer r.cfg.Crashes.Begin(crash.Run{})() // a task beside it does not run alone
+	return true, r.abandoned.Call(ctx, name, f, strings.NewReader(""), io.Discard, log)
 }

@@ -15,8 +15,10 @@ import (
 	"github.com/meshnode/meshnode/internal/data/fileset"
 	"github.com/meshnode/meshnode/internal/dataflow/shuffle"
 	"github.com/meshnode/meshnode/internal/exec/attach"
+	"github.com/meshnode/meshnode/internal/exec/crash"
 	"github.com/meshnode/meshnode/internal/exec/envsetup"
 	"github.com/meshnode/meshnode/internal/exec/filecache"
+	"github.com/meshnode/meshnode/internal/exec/gofunc"
 	"github.com/meshnode/meshnode/internal/exec/image"
 	"github.com/meshnode/meshnode/internal/exec/jobslot"
 	"github.com/meshnode/meshnode/internal/exec/resource"
@@ -66,6 +68,8 @@ type Config struct {
 	Environments *envsetup.Provider
 	// Link, if set, saves a copy of each file that tasks share. They never get the links themselves.
 	Link fileset.LinkFunc
+	// Crashes, if not nil, records the work in the node's own process.
+	Crashes *crash.Watch
 }
 
 // Inputs fetches the data that tasks read. It must be safe for concurrent use.
@@ -102,9 +106,11 @@ type Work struct {
 	Grant    Grant
 	// Run distinguishes a run of a script from the task's other runs on any node. Its attempts share it.
 	Run uint64
-	// Failed and MayMove are those of a script; see protocol.Turn.
+	// Failed and MayMove are as in protocol.Turn.
 	Failed  int
 	MayMove bool
+	// GivenUp, if set, is why the task fails without running.
+	GivenUp string
 	// LiveLog, if not nil, receives the programs' standard error as it is written. Its Write method
 	// must not fail.
 	LiveLog io.Writer
@@ -160,14 +166,17 @@ type Runner struct {
 	binaries  *filecache.Cache
 	sets      *filecache.Cache
 	splits    *storage.Splits
-	abandoned abandonedFuncs
+	abandoned gofunc.Caller
 	jobSlots  jobslot.Table
 	graces    gracePeriods
 }
 
 // AbandonedFuncs returns the names of abandoned functions: those that ignored their context and are still
 // running after their task ended.
-func (r *Runner) AbandonedFuncs() []string { return r.abandoned.names() }
+func (r *Runner) AbandonedFuncs() []string { return r.abandoned.Abandoned() }
+
+// Crashes returns Config.Crashes.
+func (r *Runner) Crashes() *crash.Watch { return r.cfg.Crashes }
 
 const (
 	keepModules = 64 // the subprocesses cache the compiled forms
@@ -238,6 +247,7 @@ func (r *Runner) Run(ctx context.Context, w Work) (Output, error) {
 	failed.Text = oneLine(fmt.Sprintf("%s: %s", t, failed.Reason))
 	failed.Log = t.log.Bytes()
 	failed.Item = t.blamed.Load()
+	failed.Last = w.Manifest.CountsAttempts() && failed.Kind.Deterministic() && t.lastAttempt()
 	if failed.Kind == protocol.FailHost && failed.Code == protocol.Unavailable {
 		failed.Log = withoutUnavailable(failed.Log)
 	}

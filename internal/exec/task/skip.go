@@ -23,7 +23,8 @@ func (t *running) runOrSkip(ctx context.Context) (Output, error) {
 		return out, err
 	}
 	maySkip := t.w.Manifest.Policy.KeepGoing && t.stage.IsSource()
-	if !maySkip || !failedOnInput(err) {
+	hasTriesLeft := t.retriesErrors() && !t.lastAttempt()
+	if !maySkip || hasTriesLeft || !failedOnInput(err) {
 		return out, err
 	}
 	t.skipped = true

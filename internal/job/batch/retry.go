@@ -90,6 +90,7 @@ func (s *Service) retry(ctx context.Context, j *job, spec api.RetrySpec) (api.Re
 	if m.Service.IsZero() { // balancers find a service by its name
 		m.Name = retryName(m.Name, s.Cluster.ID(), recent.Jobs)
 	}
+	m.Level = protocol.CurrentLevel
 	m.Service.Replaces = nil
 	if j.manifest.Submitter != s.Cluster.ID() { // an admin must not sign another member's claim
 		m.Service.FormerOwners = nil

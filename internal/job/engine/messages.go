@@ -181,7 +181,8 @@ func (in *dispatcher) acceptTasks(id protocol.CID, tasks *[]protocol.Awarded, tu
 		turn.Voters = given.Voters
 		turn.Transfer = given.Transfer
 		turn.Failed = given.Failed
-		turn.MayMove = given.MayMove && turn.Script
+		turn.MayMove = given.MayMove
+		turn.Alone = given.Alone || j.plan.HasSuspect(*tasks)
 	}
 	return func(k protocol.Key) protocol.Needs { return scheduler.NeedsOf(j.plan.Manifest, k.Stage) }, true
 }

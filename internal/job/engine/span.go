@@ -103,6 +103,7 @@ func (sr *spanRunner) start(now time.Time, e scheduler.Start) {
 	}
 	first, w := &s.todo[0], task.Work{Job: s.job, Manifest: s.manifest, Grant: sr.grantOf(j, e), Scratch: sr.scratchOf(j)}
 	w.Failed, w.MayMove = e.Failed, e.MayMove
+	w.GivenUp = j.plan.WhyGivenUp(e.Task) // a suspect is a span by itself
 	w.Yield = func(k protocol.Key) {
 		sr.loop.post(sr.Group.Context(), func(now time.Time) { sr.loop.perform(now, sr.loop.worker.Yield(now, s.job, k)) })
 	}

@@ -21,6 +21,7 @@ import (
 	"github.com/meshnode/meshnode/internal/base/lifetime"
 	"github.com/meshnode/meshnode/internal/data/replica"
 	"github.com/meshnode/meshnode/internal/exec/attach"
+	"github.com/meshnode/meshnode/internal/exec/crash"
 	"github.com/meshnode/meshnode/internal/exec/task"
 	"github.com/meshnode/meshnode/internal/job/ledger"
 	"github.com/meshnode/meshnode/internal/job/livelog"
@@ -185,6 +186,9 @@ func (x *Executor) Run(ctx context.Context, w task.Work) Outcome {
 	defer func() { endScript(o.Receipt.Result.Defined()) }()
 	store.Note = w.Note
 	store.Canceled = ctx.Done()
+	if w.Manifest.Stages[w.Task.Stage].InProcess() {
+		defer x.Runner.Crashes().Begin(crash.Run{Node: x.id, Job: w.Job, Task: w.Task, Inputs: o.Receipt.Inputs})()
+	}
 	out, err := x.run(ctx, w)
 	if err == nil && x.Lies > 0 && rand.Float64() < x.Lies {
 		out.Block = fmt.Appendf(nil, "a lie of %s about task %s\n", x.Cluster.Name(), w.Task)
@@ -226,6 +230,8 @@ func (x *Executor) run(ctx context.Context, w task.Work) (task.Output, error) {
 	ctx = SpareSubmitter(ctx, &w)
 	joinsReports := len(w.Manifest.Stages[w.Task.Stage].Steps) == 0
 	switch {
+	case w.GivenUp != "":
+		return task.Output{}, &task.Failed{Kind: protocol.FailTrap, Text: w.GivenUp, Last: true}
 	case w.Manifest.Ranks.Nodes == 0 || joinsReports:
 		return x.Runner.Run(ctx, w)
 	case x.Ranks == nil:
@@ -322,7 +328,7 @@ func (x *Executor) Failure(r *protocol.Receipt, err error) *protocol.Failure {
 	run := &protocol.Failure{
 		Task: r.Task, Inputs: r.Inputs, Kind: f.Kind, Code: f.Code, Lost: f.Lost, Memory: f.Memory, Item: f.Item,
 		Text: protocol.Cut(f.Text, protocol.MaxText/2), Tail: LogTail(f.Log), Log: x.StoreLog(f.Log), Cause: f.Cause(),
-		Input: f.Input, Reason: f.Reason,
+		Input: f.Input, Reason: f.Reason, Last: f.Last, Rank: f.Rank,
 	}
 	if run.Kind == protocol.FailHost && errors.Is(err, storage.ErrFull) {
 		run.Code = protocol.NoRoom

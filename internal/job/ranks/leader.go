@@ -1,7 +1,9 @@
 package ranks
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"sync"
@@ -19,11 +21,12 @@ import (
 // leader runs the attempts of a task on one set of seats. It implements task.Rank.
 type leader struct {
 	*Service
-	work    task.Work
-	request seatRequest
-	nodes   []peer.ID // by rank
-	links   []*link   // to the other ranks' nodes; the first is nil
-	tries   int       // the attempts that have begun
+	work     task.Work
+	request  seatRequest
+	nodes    []peer.ID // by rank
+	links    []*link   // to the other ranks' nodes; the first is nil
+	tries    int       // the attempts that have begun
+	failedOn peer.ID   // the node of the rank that has failed first in the latest attempt, or ""
 }
 
 // Lead runs a task as its first rank. It returns like task.Runner.Run.
@@ -41,7 +44,11 @@ func (s *Service) Lead(ctx context.Context, w task.Work) (task.Output, error) {
 		return task.Output{}, l.restart(ctx, w.Note, fmt.Sprintf("%s is out of reach: %v", l.describe(rank), err))
 	}
 	w.Rank = l
-	return s.Run(ctx, w)
+	out, err := s.Run(ctx, w)
+	if failed, ok := errors.AsType[*task.Failed](err); ok {
+		failed.Rank = l.failedOn
+	}
+	return out, err
 }
 
 // connect claims the other seats. If that fails, it returns a rank that it has not reached.
@@ -100,6 +107,7 @@ func (l *leader) Run(ctx context.Context, p task.Prepared) (subprocess.Report, e
 		return subprocess.Report{}, err
 	}
 	l.tries++
+	l.failedOn = ""
 	out := newOutput(run, e, p.Note)
 	// The first rank's standard output takes no detour, so that each of its checkpoints has what came before.
 	run.Out = shellcmd.StdoutCopy(out.report.Stdout())
@@ -110,7 +118,11 @@ func (l *leader) Run(ctx context.Context, p task.Prepared) (subprocess.Report, e
 	a.leftovers = run.Program.(command.Batch).Leftovers.Path // readCommand has checked the type
 	defer a.close()
 	a.gatherParts(ctx, p.Saver)
-	return a.run(ctx)
+	report, err := a.run(ctx)
+	if m := cmp.Or(a.broken, a.culprit()); m != nil {
+		l.failedOn = l.nodes[m.rank]
+	}
+	return report, err
 }
 
 // seatFirst returns a link to a seat that runs the first rank. Stop returns when its processes are gone.

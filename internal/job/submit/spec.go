@@ -134,7 +134,7 @@ func modeOf(s *api.JobSpec, stages []protocol.Stage) protocol.Mode {
 func NewManifest(now time.Time, spec *api.JobSpec, stages []protocol.Stage) *protocol.Manifest {
 	runUntil := now.Add(orDefault(spec.Expire, protocol.RunFor))
 	m := &protocol.Manifest{
-		Version: manifestVersion(), Nonce: make([]byte, 16), Name: spec.Name,
+		Version: manifestVersion(), Level: protocol.CurrentLevel, Nonce: make([]byte, 16), Name: spec.Name,
 		Stages: stages, Copies: cmp.Or(spec.Copies, protocol.DefaultCopies), Mode: modeOf(spec, stages),
 		Limits: protocol.Limits{
 			Memory: orDefault(spec.Memory, max(defaultMemory, spec.Require.Memory)), Log: orDefault(spec.LogLimit, defaultLog),

@@ -72,8 +72,8 @@ func (r *runner) submit(ctx context.Context, jobs []*plan.Job) (protocol.CID, er
 	return job, nil
 }
 
-// noteFirstJob returns a function that records the first job that it is given. A run may have many more, for the
-// retries of single commands, and each record would list all inputs again.
+// noteFirstJob returns a function that records the first job that it is given. A run may have many more, and
+// each record would list all inputs again.
 func noteFirstJob(record dirrecord.Dir, inputs dirrecord.Inputs) func(protocol.CID) {
 	var once sync.Once
 	return func(job protocol.CID) {
@@ -102,7 +102,7 @@ func (r *runner) spec(jobs []*plan.Job) api.JobSpec {
 	spec.Policy.Verify, spec.Policy.SpotCheck = o.Verify, o.SpotCheck
 	spec.Policy.JobSlots = r.plan.UsesSlot()
 	spec.Policy.WaitForNode = o.Detach
-	if o.Detach && o.Retries > 1 { // otherwise this process submits the retries
+	if o.Retries > 1 {
 		spec.Policy.Tries = o.Retries
 	}
 	spec.Attached = !o.Detach && !o.Safe

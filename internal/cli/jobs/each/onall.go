@@ -19,6 +19,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/base/lifetime"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/jobs/sent"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
@@ -26,6 +27,7 @@ import (
 	"github.com/meshnode/meshnode/internal/frontend/parallel/plan"
 	"github.com/meshnode/meshnode/internal/pool/direct"
 	"github.com/meshnode/meshnode/internal/server/localapi"
+	"github.com/meshnode/meshnode/protocol"
 )
 
 // maxNodesAtOnce bounds the nodes that run the commands of --onall at the same time. Each needs a
@@ -184,6 +186,8 @@ func (b *broadcast) runQueue(ctx context.Context, n api.Peer, queue []*plan.Job,
 		}
 		if !again {
 			queue = queue[1:]
+		} else if !lifetime.Sleep(ctx, protocol.RetryDelay(queue[0].Tries)) {
+			return context.Cause(ctx)
 		}
 	}
 	return nil

@@ -133,7 +133,8 @@ func (r *runner) ended(ctx context.Context, job protocol.CID, j *plan.Job, d api
 	} else if r.unsent == "" && bytes.Contains(complaint.text, []byte("No such file or directory")) {
 		r.unsent = unsentArgument(r.plan, j, string(complaint.text), false) // a pipeline hides such a failure
 	}
-	if failed && j.Tries < r.plan.Options.Retries {
+	isDirect := job == "" // in a job, the mesh has made all attempts
+	if failed && isDirect && j.Tries < r.plan.Options.Retries {
 		r.retry = append(r.retry, j)
 		r.drawProgress()
 		return nil
@@ -351,9 +352,6 @@ func (r *runner) drawProgress() {
 	text := fmt.Sprintf("%d of %d commands done", done, r.tally.Total)
 	if r.tally.Failed > 0 {
 		text += fmt.Sprintf(", %d failed", r.tally.Failed)
-	}
-	if len(r.retry) > 0 {
-		text += fmt.Sprintf(", %d to retry", len(r.retry))
 	}
 	r.show.Steps(text, done, r.tally.Total)
 }

@@ -1,5 +1,5 @@
 // Package each runs the commands of meshnode each. It submits a [plan.Plan] as one or more jobs,
-// prints and logs the results, and applies --retries and --halt.
+// prints and logs the results, and applies --halt.
 //
 // [Run] handles results one at a time, and must be called only once for a plan.
 package each

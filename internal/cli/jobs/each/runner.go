@@ -53,7 +53,7 @@ type runner struct {
 	fetch  func(context.Context, api.TaskDone, io.Writer) error // writes a command's report
 
 	todo   []*plan.Job
-	retry  []*plan.Job // failed commands that will be retried
+	retry  []*plan.Job // failed commands that their node will run again; see broadcast.ended
 	log    *parallel.Log
 	names  render.Names
 	tally  parallel.Tally
@@ -89,7 +89,7 @@ func (r *runner) close() {
 	}
 }
 
-// all runs the pending commands and their retries.
+// all runs the pending commands.
 func (r *runner) all(ctx context.Context) error {
 	r.names = render.FetchNames(ctx, r.client)
 	for i, j := range r.todo {
@@ -100,9 +100,6 @@ func (r *runner) all(ctx context.Context) error {
 		r.todo = r.todo[len(wave):]
 		if err := r.wave(ctx, wave); err != nil {
 			return err
-		}
-		if len(r.todo) == 0 {
-			r.todo, r.retry = r.retry, nil
 		}
 	}
 	if err := r.finishHeld(ctx); err != nil {
@@ -192,7 +189,7 @@ func (r *runner) disconnected(err error, job protocol.CID) error {
 	if r.log != nil {
 		more = append(more, "or repeat the command there with --resume to run the commands that "+r.plan.Options.Joblog+" lacks")
 	}
-	if left := len(r.todo) + len(r.retry); left > 0 {
+	if left := len(r.todo); left > 0 {
 		more = append(more, render.Count(left, "command")+" had not been submitted yet")
 	}
 	flags := ""

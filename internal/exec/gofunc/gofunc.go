@@ -1,4 +1,8 @@
-package task
+// Package gofunc calls the Go functions that run in a node's own process.
+//
+// Go cannot stop a function that ignores its context. Such a function is abandoned: its task ends
+// without it, and its later reads and writes fail. A Caller is safe for concurrent use.
+package gofunc
 
 import (
 	"context"
@@ -16,23 +20,23 @@ import (
 	"github.com/meshnode/meshnode/protocol"
 )
 
-// Go cannot stop a function that ignores its context. Such a function is abandoned: its task ends
-// without it, and its later reads and writes fail.
-
 // abandonAfter is how long a function may keep running after its context is done.
 const abandonAfter = 5 * time.Second
 
 // errAbandoned is the error of a task whose function was abandoned.
 var errAbandoned = errors.New("the function kept running after its context was canceled")
 
-// abandonedFuncs tracks the abandoned functions that are still running.
-type abandonedFuncs struct {
+// Func is a function with the streams of a program.
+type Func = func(ctx context.Context, in io.Reader, out, log io.Writer) error
+
+// Caller calls functions, and tracks the abandoned ones that are still running. Its zero value is ready for use.
+type Caller struct {
 	mu   sync.Mutex
 	runs map[string]int // by name
 }
 
 // add adjusts the number of running instances of a function by n.
-func (s *abandonedFuncs) add(name string, n int) {
+func (s *Caller) add(name string, n int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.runs == nil {
@@ -43,16 +47,16 @@ func (s *abandonedFuncs) add(name string, n int) {
 	}
 }
 
-// names returns the sorted names of the functions that are still running.
-func (s *abandonedFuncs) names() []string {
+// Abandoned returns the sorted names of the abandoned functions that are still running.
+func (s *Caller) Abandoned() []string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return slices.Sorted(maps.Keys(s.runs))
 }
 
-// call calls f and converts a panic into an error. It returns errAbandoned if f is still running
+// Call calls f and converts a panic into an error. It returns errAbandoned if f is still running
 // abandonAfter after ctx is done.
-func (s *abandonedFuncs) call(ctx context.Context, name string, f Func, in io.Reader, out, log io.Writer) error {
+func (s *Caller) Call(ctx context.Context, name string, f Func, in io.Reader, out, log io.Writer) error {
 	var gate gate
 	done := make(chan error, 1)
 	go func() {
