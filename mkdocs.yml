@@ -106,6 +106,7 @@ nav:
       - reference/README.md
       - Scripts and jobs:
           - reference/batch.md
+          - reference/failures.md
           - reference/resources.md
           - reference/ranks.md
           - reference/services.md

@@ -104,6 +104,9 @@ func (q queue) checkCount(j *Job) []Failure {
 			limit += j.tries()
 		}
 	}
+	if j.Script.Has(program.Flaky) && limit > 1 && len(j.Indexes()) > 1 { // another task's success may refund an attempt
+		limit++
+	}
 	if j.Op.Has(story.Preemptible) {
 		limit += len(q.runs) - len(own)
 	}
