@@ -138,7 +138,8 @@ func (r *retries) received(now time.Time, receipt *protocol.Receipt) {
 
 	outcome := receipt.Outcome()
 	knowsAllNodes := len(nodes) >= r.nodesNeeded(k)
-	if outcome.FailedItems > 0 || outcome.Skipped || outcome.Reused || !knowsAllNodes {
+	provesNothing := outcome.FailedItems > 0 || outcome.Skipped || outcome.Reused
+	if provesNothing || !knowsAllNodes {
 		r.blame.Ended(k)
 	} else {
 		r.blame.Succeeded(k, nodes...)

@@ -62,7 +62,7 @@ func (s *Caller) Call(ctx context.Context, name string, f Func, in io.Reader, ou
 	go func() {
 		err := errors.New("the function exited its goroutine instead of returning")
 		defer func() { done <- err }()
-		err = callRecovering(ctx, f, gate.guard(in.Read), gate.guard(out.Write), gate.guard(log.Write))
+		err = CallRecovering(ctx, f, gate.guard(in.Read), gate.guard(out.Write), gate.guard(log.Write))
 	}()
 	select {
 	case err := <-done:
@@ -85,8 +85,8 @@ func (s *Caller) Call(ctx context.Context, name string, f Func, in io.Reader, ou
 	return errAbandoned
 }
 
-// callRecovering calls f and converts a panic into an error.
-func callRecovering(ctx context.Context, f Func, in io.Reader, out, log io.Writer) (err error) {
+// CallRecovering calls f and converts a panic into an error.
+func CallRecovering(ctx context.Context, f Func, in io.Reader, out, log io.Writer) (err error) {
 	defer func() {
 		if p := recover(); p != nil {
 			fmt.Fprintf(log, "panic: %v\n\n%s", p, debug.Stack())

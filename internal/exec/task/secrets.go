@@ -6,6 +6,7 @@ import (
 	"io"
 	"slices"
 
+	"github.com/meshnode/meshnode/internal/exec/gofunc"
 	"github.com/meshnode/meshnode/internal/exec/redact"
 	"github.com/meshnode/meshnode/internal/exec/secret"
 	"github.com/meshnode/meshnode/protocol"
@@ -39,7 +40,7 @@ func (t *running) redacted(f Func) Func {
 	return func(ctx context.Context, in io.Reader, out, log io.Writer) error {
 		w := redact.NewWriter(log, t.secrets.Redacted())
 		defer w.Flush()
-		return callRecovering(ctx, f, in, out, w) // a panic is logged too
+		return gofunc.CallRecovering(ctx, f, in, out, w) // a panic is logged too
 	}
 }
 

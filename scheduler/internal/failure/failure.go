@@ -14,8 +14,8 @@ type Fault int
 
 // The faults.
 const (
-	// Nobody is at fault if an input was out of reach, a user has withdrawn the task, or its fate is unknown.
-	Nobody Fault = iota
+	// None means that an input was out of reach, a user has withdrawn the task, or its fate is unknown.
+	None Fault = iota
 	// Program means that the task's program has failed. That uses up one of Policy.Tries.
 	Program
 	// Node means that the node could not run the program. That uses up one of Policy.Retries.
@@ -40,7 +40,7 @@ func FaultOf(run *protocol.Failure) Fault {
 	case run.Kind.Deterministic():
 		return Program
 	case run.Kind != protocol.FailHost:
-		return Nobody
+		return None
 	}
 
 	switch run.Code {

@@ -21,7 +21,7 @@ const (
 	// that several nodes share.
 	maxSharedCrashes = 10
 	// A task waits minPatience for a node on which it has not failed. That doubles whenever it fails again on the same
-	// node, up to maxPatience, because the other nodes may be full for good.
+	// node, up to maxPatience, because the other nodes may stay full.
 	minPatience = 5 * time.Second
 	maxPatience = 2 * time.Minute
 )

@@ -32,7 +32,8 @@ func (w *Worker) refusalForSuspects(now time.Time, t *protocol.Turn) string {
 
 // clashes reports whether a task must not start beside the running ones.
 func (w *Worker) clashes(t *protocol.Turn) bool {
-	return t.InProcess && slices.ContainsFunc(w.running, func(x workItem) bool { return x.turn.InProcess && (x.turn.Alone || t.Alone) })
+	excludes := func(x workItem) bool { return x.turn.InProcess && (x.turn.Alone || t.Alone) }
+	return t.InProcess && slices.ContainsFunc(w.running, excludes)
 }
 
 // mustGiveBack reports whether the next queued task clashes with a running one, as after a late award or a steal.

@@ -44,7 +44,8 @@ func (w *Worker) dequeueSpan(x *workItem) []workItem {
 func (x *workItem) canFollow(head *workItem) bool {
 	sameStage := x.job == head.job && x.task.Stage == head.task.Stage
 	sameAttempt := x.turn.Failed == head.turn.Failed && x.turn.MayMove == head.turn.MayMove
-	return sameStage && sameAttempt && !x.turn.Alone && x.turn.Memory <= head.turn.Memory
+	isAlike := sameStage && sameAttempt
+	return isAlike && !x.turn.Alone && x.turn.Memory <= head.turn.Memory
 }
 
 // start returns the effect that runs x and the rest of its span.

@@ -206,8 +206,8 @@ func (w *Worker) giveHalf(now time.Time, thief peer.ID, number uint64, slots int
 	var fit []int // indexes into the queue
 	for i := range w.queue {
 		x := &w.queue[i]
-		tied := x.needs.Pinned || x.seat != nil || x.displaces || x.turn.Alone
-		movable := !tied && now.Sub(x.queued) >= x.turn.Transfer
+		tied := x.needs.Pinned || x.seat != nil || x.displaces
+		movable := !tied && !x.turn.Alone && now.Sub(x.queued) >= x.turn.Transfer
 		mayHaveVoted := x.turn.Voters&voter != 0
 		if !movable || mayHaveVoted {
 			continue
