@@ -2,7 +2,7 @@
 //
 // [Worker] is the only machine, apart from the [Health] of a replica. Its parts are:
 //
-//   - Bids, and the life of a task: worker.go, claims.go, span.go, yield.go, drain.go, decline.go, once.go and replica*.go.
+//   - Bids, and the life of a task: worker.go, claims.go, span.go, alone.go, yield.go, drain.go, decline.go, once.go and replica*.go.
 //   - The queue of small tasks: queue.go, queue_room.go, spare_slot.go and steal.go.
 //   - The waitlist of all tasks that find no room: waitlist*.go, shares.go, forecast.go and memory.go.
 //   - The seats of ranks: seats.go and seat_tickets.go.
@@ -13,6 +13,7 @@
 package worker
 
 import (
+	"cmp"
 	"maps"
 	"math/rand/v2"
 	"slices"
@@ -72,10 +73,11 @@ type Worker struct {
 	thief    thief
 	lifeline []lifeline
 
-	declined declinedJobs
-	draining bool   // it accepts no more tasks
-	paused   bool   // it accepts no tasks or calls until Resume
-	full     string // the reason that there is no space for results, or ""
+	declined   declinedJobs
+	clearUntil time.Time // see clearFor
+	draining   bool      // it accepts no more tasks
+	paused     bool      // it accepts no tasks or calls until Resume
+	full       string    // the reason that there is no space for results, or ""
 }
 
 type reservation struct {
@@ -136,6 +138,7 @@ func NewWorkerWith(has protocol.Needs, rng *rand.Rand) *Worker {
 func (w *Worker) Offered(now time.Time, from peer.ID, o *protocol.Offer, missing int64, refusal string) []effect.Effect {
 	w.expire(now)
 	w.waitlist.heardFrom(from)
+	refusal = cmp.Or(refusal, w.refusalForSuspects(now, &o.Turn))
 	if d, ok := w.declined[o.Job]; ok {
 		refusal = d.why
 	}
@@ -294,7 +297,7 @@ func (w *Worker) fill(now time.Time) []effect.Effect {
 		grant, free := w.pool.Find(d.Request)
 		fits := free && cores+d.cores <= w.slots
 		taken := !free && d.Exclusive() && !w.preempt.couldFree(d)
-		if taken || w.preempt.hasLostRoom(&next, fits) {
+		if taken || w.mustGiveBack(now, &next) || w.preempt.hasLostRoom(&next, fits) {
 			w.queue = w.queue[1:]
 			back.add(next.job, next.task)
 			continue
