@@ -70,6 +70,8 @@ type DrainStatus struct {
 	Uncommitted int `json:"uncommitted,omitempty"`
 	// Stranded counts the durable actors that lack a majority of their replicas without this node.
 	Stranded int `json:"stranded,omitempty"`
+	// Blocked is set if the drain leaves jobs waiting for this node. That does not make it fail.
+	Blocked *BlockedJobs `json:"blocked,omitempty"`
 	// Handover is set if DrainOptions.Last was.
 	Handover *Handover `json:"handover,omitempty"`
 }
@@ -97,6 +99,19 @@ func (s *DrainStatus) Undone() string {
 		return fmt.Sprintf("durable actors that cannot run without this node: %d", s.Stranded)
 	}
 	return ""
+}
+
+// BlockedJobs describes the open jobs with secrets or sealed variables that a drained node could run, and that too
+// few other live nodes can both decrypt and run.
+type BlockedJobs struct {
+	Jobs  []BlockedJob `json:"jobs"` // the first few
+	Count int          `json:"count"`
+}
+
+// BlockedJob is one of BlockedJobs.
+type BlockedJob struct {
+	Job  protocol.CID `json:"job"`
+	Name string       `json:"name"`
 }
 
 // Handover records where a departing node's data went.

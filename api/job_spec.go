@@ -87,7 +87,8 @@ type JobSpec struct {
 	// They are encrypted to the live nodes that can run the job, and only those run its programs.
 	Secrets []string `json:"secrets,omitempty"`
 	// SealedEnv lists variables, as NAME=VALUE, that are encrypted like Secrets. Logs omit only the
-	// values that look like credentials. Env and Secrets override them.
+	// values that look like credentials. Env and Secrets override them. If the job has neither Secrets nor such
+	// values, any node that meets its requirements can decrypt them and run it, even one that joins later.
 	SealedEnv []string `json:"sealed_env,omitempty"`
 	// LeftOut names what the submitter has, and does not send. Every member can read it.
 	LeftOut protocol.LeftOut `json:"left_out,omitempty"`

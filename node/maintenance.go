@@ -23,6 +23,10 @@ type (
 	DrainPhase = api.DrainPhase
 	// DrainStatus reports the progress or the outcome of a drain. See [api.DrainStatus].
 	DrainStatus = api.DrainStatus
+	// BlockedJobs describes the jobs that wait for a drained node. See [api.BlockedJobs].
+	BlockedJobs = api.BlockedJobs
+	// BlockedJob is one of them. See [api.BlockedJob].
+	BlockedJob = api.BlockedJob
 	// Handover records where a departing node's data went. See [api.Handover].
 	Handover = api.Handover
 	// Handed is the data that one node copied from a departing node. See [api.Handed].

@@ -48,6 +48,7 @@ import (
 	"github.com/meshnode/meshnode/internal/job/client"
 	"github.com/meshnode/meshnode/internal/job/engine"
 	"github.com/meshnode/meshnode/internal/job/executor"
+	"github.com/meshnode/meshnode/internal/job/jobkey"
 	"github.com/meshnode/meshnode/internal/job/ledger"
 	"github.com/meshnode/meshnode/internal/job/leftover"
 	"github.com/meshnode/meshnode/internal/job/pause"
@@ -117,6 +118,7 @@ type services struct {
 	exposure  *exposure.Service
 
 	secrets      *secret.Store
+	jobKeys      *jobkey.Service
 	children     *subprocess.Pool
 	tenants      *tenant.Set // nil if the node runs no commands
 	offer        *offer
@@ -306,6 +308,8 @@ func (n *Node) openJobs() (err error) {
 	if err != nil {
 		return err
 	}
+	keyring := secret.NewKeyring(n.cluster.Key(), n.ID(), n.store)
+	n.openJobKeys(keyring)
 	n.leftovers = leftover.New(leftover.Config{Cluster: n.cluster, Dir: c.path(leftoversDir), Lookup: lookup})
 	returned := func(ctx context.Context, w task.Work, partial bool, to *workspace.Source) error {
 		return n.batch.Returned(ctx, w, partial, to)
@@ -322,7 +326,7 @@ func (n *Node) openJobs() (err error) {
 	recorder := usage.NewRecorder(n.group)
 	n.runner = task.NewRunner(task.Config{
 		Checkpoints: n.checkpoints, Returned: returned, Leftovers: n.leftovers, Residents: n.children,
-		Store: n.store, Subprocesses: n.subprocesses(), Tenants: n.tenants, Funcs: funcs, Dir: c.path(tasksDir), Key: n.cluster.Key(),
+		Store: n.store, Subprocesses: n.subprocesses(), Tenants: n.tenants, Funcs: funcs, Dir: c.path(tasksDir), Keyring: keyring,
 		Inputs: executor.Inputs{Replicas: n.replicas, Logger: log}, SortMemory: c.sortMemory(),
 		Host:   task.Host{Dir: c.Dir, Name: n.cluster.Name(), Memory: c.Memory},
 		Memory: resource.NewBudget(c.Memory), Usage: recorder, Disk: c.TaskDisk, Mounter: mounter,
@@ -356,7 +360,7 @@ func (n *Node) openJobs() (err error) {
 	}
 	n.engine, err = engine.New(engine.Config{
 		Cluster: n.cluster, Store: n.store, Ledgers: n.ledgers, Replicas: n.replicas, Runner: n.runner, Memos: n.entries,
-		Repair: n.repair, Group: n.group, Logger: log, DiskFull: n.collector.DiskFull, Lies: c.faults().lieShare(),
+		Repair: n.repair, Keys: n.jobKeys, Group: n.group, Logger: log, DiskFull: n.collector.DiskFull, Lies: c.faults().lieShare(),
 		Access: sshServer.Attach, Connections: sshServer.Forwards, Sent: sshServer.Sent, Ranks: n.ranks.Lead, AwaitWake: c.faults().AwaitWake,
 		Ended: func(job protocol.CID) { n.jobs.NoteEnded(job) },
 	})
@@ -365,12 +369,14 @@ func (n *Node) openJobs() (err error) {
 	}
 	policy.Engine = n.engine
 	n.ranks.Seats = n.engine
+	n.jobKeys.Coordinators = n.engine
 	server := replica.NewServer(n.replicas, n.engine, n.repair.LocalShortage, n.collector.Evict)
 	early := submit.NewEarlyJobs(submit.EarlyConfig{
 		Cluster: n.cluster, Store: n.store, Replicas: n.replicas, Engine: n.engine, Group: n.group, Logger: log,
 	})
 	n.drainer = repair.NewDrainer(repair.DrainConfig{
 		Loop: n.repair, Worker: n.engine, Submitter: early, Leave: n.stop, Registers: n.registers, Checkpoints: n.checkpoints,
+		HandKeys:  n.jobKeys.HandOver,
 		Processes: func() int { return n.calls.Processes() }, // n.calls is set below
 		Quiesce:   func(ctx context.Context) error { return cmp.Or(server.Quiesce(ctx), n.content.AdoptLegacy(ctx)) },
 	})
@@ -438,6 +444,7 @@ func (n *Node) startServices() error {
 	n.group.Run(n.control.Run)
 	n.group.Run(n.checkpoints.Run)
 	n.group.Run(n.leftovers.Run)
+	n.group.Run(n.jobKeys.Run)
 	n.group.Run(n.registers.Run)
 	n.group.Run(n.cluster.BeginRanking)
 	n.group.Run(func(ctx context.Context) {

@@ -32,7 +32,7 @@ const (
 
 	OmitVariables           OmissionKind = "variables"            // ordinary variables
 	OmitSearchPaths         OmissionKind = "search-paths"         // variables that list directories outside the project
-	OmitUnsealed            OmissionKind = "unsealed"             // variables that no worker could have opened
+	OmitUnsealed            OmissionKind = "unsealed"             // variables that an earlier release could not seal
 	OmitCredentialVariables OmissionKind = "credential-variables" // variables that look like credentials
 )
 

@@ -19,6 +19,8 @@ const (
 	levelLabeled Level = 1
 	// LevelOverrides is that of the nodes that obey Manifest.Overrides.
 	LevelOverrides Level = 2
+	// LevelJobKeys is that of the nodes that pass on and accept the key of a job's variables; see Secrets.Follows.
+	LevelJobKeys Level = 2
 
 	// CurrentLevel is that of this release.
 	CurrentLevel = LevelOverrides

@@ -90,9 +90,10 @@ type Needs struct {
 	Endless bool `cbor:"-" json:"-"`
 	// WritesTree means that the task has a writable mount. It is not sent either.
 	WritesTree bool `cbor:"-" json:"-"`
-	// Recipients, if set, lists the only nodes that can decrypt the task's secrets. Like Pinned, it
-	// is not sent.
+	// Recipients, if set, lists the nodes that can decrypt the task's secrets. With KeyFollows, others can
+	// get the key; see Secrets.Follows. Like Pinned, these are not sent.
 	Recipients []peer.ID `cbor:"-" json:"-"`
+	KeyFollows bool      `cbor:"-" json:"-"`
 	// Sandbox means that commands are confined, and Network that confined commands may use the
 	// network.
 	Sandbox bool `cbor:"20,keyasint,omitempty"`

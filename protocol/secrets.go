@@ -35,13 +35,24 @@ type Secrets struct {
 	Names []string `cbor:"1,keyasint"`
 	// Envelope is the block that holds the values, encrypted to the Recipients.
 	Envelope CID `cbor:"2,keyasint"`
-	// Recipients lists the only nodes that may run the job's programs.
+	// Recipients lists the only nodes that may run the job's programs, unless Follows is set.
 	Recipients []peer.ID `cbor:"3,keyasint"`
 	// Env means that the envelope also holds variables, whose names are not in the manifest. The job
 	// then requires LabelSealedEnv.
 	Env bool `cbor:"4,keyasint,omitempty"`
 	// Ordinary means that the envelope holds only variables that do not look like credentials.
 	Ordinary bool `cbor:"5,keyasint,omitempty"`
+	// Follows lets a node that can open the envelope pass its key on to any node that meets the job's requirements.
+	// It requires Ordinary. It needs no version, because a node that ignores it uses only the Recipients.
+	Follows bool `cbor:"6,keyasint,omitempty"`
+}
+
+// KeyFollows reports whether nodes other than the Recipients may get the envelope's key. The receiver may be nil.
+func (s *Secrets) KeyFollows() bool { return s != nil && s.Follows }
+
+// Excludes reports whether a node can never open the envelope for a task. The receiver may be nil.
+func (s *Secrets) Excludes(id peer.ID) bool {
+	return s != nil && !s.Follows && !slices.Contains(s.Recipients, id)
 }
 
 // Stored returns the names of the submitter's stored secrets that the job uses.
@@ -63,6 +74,9 @@ func (s *Secrets) check() error {
 	recipientsBounded := len(s.Recipients) > 0 && peersBounded(s.Recipients, MaxRecipients)
 	if !s.Envelope.Defined() || !namesBounded || !recipientsBounded {
 		return errors.New("the description of the job's secrets is out of bounds")
+	}
+	if s.Follows && (!s.Ordinary || len(s.Stored()) > 0) {
+		return errors.New("the key of secrets and credentials must not be passed on")
 	}
 	for _, name := range s.Names {
 		if err := CheckSecretName(name); err != nil {

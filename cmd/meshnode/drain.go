@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -109,6 +110,9 @@ func (o *drainOptions) run(x *invocation) error {
 			return e
 		}
 	}
+	if st.Blocked != nil {
+		fmt.Fprintln(os.Stderr, "meshnode: warning: "+blockedText(st.Blocked))
+	}
 	if err != nil {
 		return advice.Drain(x.Home, st, errors.New(show.Names.Replace(err.Error())), err)
 	}
@@ -138,6 +142,19 @@ func drainSummary(st node.DrainStatus, known render.Names) string {
 		return text + "\nthe node has left the mesh and stopped"
 	}
 	return text + "\nthe node stays in the mesh but accepts no work until you run: meshnode drain --cancel"
+}
+
+// blockedText names the jobs that wait for a drained node.
+func blockedText(blocked *node.BlockedJobs) string {
+	var names []string
+	for _, j := range blocked.Jobs {
+		names = append(names, fmt.Sprintf("%q (%s)", j.Name, j.Job))
+	}
+	if more := blocked.Count - len(names); more > 0 {
+		names = append(names, fmt.Sprintf("and %d more", more))
+	}
+	return "too few other online nodes can decrypt the secrets or variables of these jobs and run them: " + strings.Join(names, ", ") +
+		"; they wait until such a node or this one is back in service, so submit them again if neither will be"
 }
 
 // heldByText describes the minimum number of other nodes that hold this node's data.

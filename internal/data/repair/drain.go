@@ -89,6 +89,9 @@ type DrainConfig struct {
 	Processes   func() int
 	Registers   Registers
 	Checkpoints Checkpoints
+	// HandKeys passes the keys of jobs' variables on to other nodes. It returns the jobs that cannot run without this
+	// node nevertheless, or nil.
+	HandKeys func(context.Context) *api.BlockedJobs
 	// Quiesce waits for incoming copies, and pins legacy content, which other nodes would otherwise
 	// keep only for a time.
 	Quiesce func(context.Context) error
@@ -157,7 +160,9 @@ func (d *Drainer) Drain(ctx context.Context, o api.DrainOptions, report func(api
 		status: api.DrainStatus{Phase: api.DrainTasks}, roots: map[protocol.CID]*drainedRoot{},
 	}
 	wasInService := !d.cluster.Leaving()
+	finishKeys := run.handKeys(ctx)
 	err = run.run(ctx)
+	finishKeys()
 	noRoom := err == nil && run.explainShortage(ctx)
 	if err == nil {
 		run.handCheckpoints(ctx)
@@ -398,6 +403,28 @@ func (d *drain) handCheckpoints(ctx context.Context) {
 	}
 	d.status.Roots += failed
 	d.status.Short += failed
+}
+
+// handKeys begins to pass on the keys of jobs, so that even a drain that runs out of time names the blocked ones. The
+// function that it returns waits for that, and checks those jobs again, because they may have ended or found a node.
+func (d *drain) handKeys(ctx context.Context) (finish func()) {
+	if d.options.Last { // a stopped node is expected back
+		return func() {}
+	}
+
+	var blocked *api.BlockedJobs
+	var wg sync.WaitGroup
+	wg.Go(func() { blocked = d.HandKeys(ctx) })
+	return func() {
+		wg.Wait()
+		d.status.Blocked = blocked
+		if blocked == nil {
+			return
+		}
+		if still := d.HandKeys(ctx); ctx.Err() == nil {
+			d.status.Blocked = still
+		}
+	}
 }
 
 // handRegisters moves the replicas of durable actors. Other failures take precedence in the status.

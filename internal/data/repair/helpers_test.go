@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/data/pins"
 	"github.com/meshnode/meshnode/internal/data/replica"
 	"github.com/meshnode/meshnode/internal/data/replica/replicatest"
@@ -94,6 +95,7 @@ func startLab(t *testing.T, servers, laptops int) *region {
 		n.drainer = NewDrainer(DrainConfig{
 			Loop: n.loop, Worker: worker{r}, Submitter: noEarlyJobs{}, Quiesce: server.Quiesce, Leave: func() { r.departed = true },
 			Processes: func() int { return 0 }, Registers: r, Checkpoints: &r.checkpoints,
+			HandKeys: func(context.Context) *api.BlockedJobs { return nil },
 		})
 		m.Run(n.loop.Run)
 		m.Run(m.Cluster.BeginRanking)

@@ -36,6 +36,13 @@ func IsCredential(pair string) bool {
 	return credentialValue.MatchString(value) || embeddedPassword.MatchString(value)
 }
 
+// MayHoldCredential is like IsCredential, but errs on the safe side. It includes Git's configuration, whose variables
+// work only together.
+func MayHoldCredential(pair string) bool {
+	name, value, _ := strings.Cut(pair, "=")
+	return IsCredential(pair) || strings.HasPrefix(name, "GIT_CONFIG") || MayHoldLogin(value)
+}
+
 // redactedParts returns the parts of NAME=VALUE that logs must not show.
 func redactedParts(pair string) (parts []string) {
 	_, value, _ := strings.Cut(pair, "=")

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 
+	"filippo.io/age"
 	"github.com/libp2p/go-libp2p/core/crypto"
 	"github.com/libp2p/go-libp2p/core/peer"
 
@@ -35,6 +36,11 @@ type Contents struct {
 
 // IsEmpty reports whether there is nothing to seal.
 func (c Contents) IsEmpty() bool { return len(c.Secrets)+len(c.Env) == 0 }
+
+// MayFollow reports whether the contents are harmless enough for protocol.Secrets.Follows.
+func (c Contents) MayFollow() bool {
+	return len(c.Secrets) == 0 && !slices.ContainsFunc(c.Env, MayHoldCredential)
+}
 
 // Redacted returns the values that logs must not show.
 func (c Contents) Redacted() []string {
@@ -75,8 +81,16 @@ func Seal(m *protocol.Manifest, c Contents, recipients []peer.ID) ([]byte, error
 // Open decrypts a job's secrets with a recipient's key. The manifest's signature must have been
 // verified. It fails with ErrForeign.
 func Open(m *protocol.Manifest, sealed []byte, key crypto.PrivKey) (Contents, error) {
+	identity, err := identityOf(key)
+	if err != nil {
+		return Contents{}, err
+	}
+	return openWith(m, sealed, identity)
+}
+
+func openWith(m *protocol.Manifest, sealed []byte, identity age.Identity) (Contents, error) {
 	var e envelope
-	if err := decrypt(sealed, key, &e); err != nil {
+	if err := decryptWith(sealed, identity, &e); err != nil {
 		return Contents{}, fmt.Errorf("decrypting the job's secrets: %w", err)
 	}
 	named := func(s protocol.Secret, name string) bool { return s.Name == name }

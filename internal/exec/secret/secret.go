@@ -74,16 +74,24 @@ func recipientOf(id peer.ID) (age.Recipient, error) {
 	return agessh.NewEd25519Recipient(public)
 }
 
-// decrypt reverses encrypt with the key of one of the nodes.
-func decrypt(ciphertext []byte, key crypto.PrivKey, v any) error {
+func identityOf(key crypto.PrivKey) (age.Identity, error) {
 	raw, err := key.Raw()
 	if err != nil {
-		return err
+		return nil, err
 	}
-	identity, err := agessh.NewEd25519Identity(raw)
+	return agessh.NewEd25519Identity(raw)
+}
+
+// decrypt reverses encrypt with the key of one of the nodes.
+func decrypt(ciphertext []byte, key crypto.PrivKey, v any) error {
+	identity, err := identityOf(key)
 	if err != nil {
 		return err
 	}
+	return decryptWith(ciphertext, identity, v)
+}
+
+func decryptWith(ciphertext []byte, identity age.Identity, v any) error {
 	r, err := age.Decrypt(bytes.NewReader(ciphertext), identity)
 	if err != nil {
 		return err

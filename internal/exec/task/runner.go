@@ -9,8 +9,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/libp2p/go-libp2p/core/crypto"
-
 	"github.com/meshnode/meshnode/internal/base/stream"
 	"github.com/meshnode/meshnode/internal/data/fileset"
 	"github.com/meshnode/meshnode/internal/dataflow/shuffle"
@@ -36,7 +34,7 @@ type Config struct {
 	Subprocesses Subprocesses    // runs wasm and exec programs; if nil, they fail
 	Funcs        map[string]Func // in-process functions, by their name in manifests
 	Dir          string          // for scratch and program files; used only by this Runner
-	Key          crypto.PrivKey  // decrypts the secrets of jobs; if nil, tasks with secrets fail
+	Keyring      *secret.Keyring // decrypts the secrets of jobs; if nil, tasks with secrets fail
 	// Residents hosts the workers of resident commands. If it is nil, they fail.
 	Residents *subprocess.Pool
 	// Checkpoints stores the checkpoints of scripts. If it is nil, scripts fail.

@@ -18,14 +18,14 @@ func (t *running) openSecrets(ctx context.Context) error {
 	if m.Secrets == nil || !slices.ContainsFunc(t.stage.Programs(), func(p *protocol.Program) bool { return p.Kind != protocol.Builtin }) {
 		return nil
 	}
-	if t.r.cfg.Key == nil {
+	if t.r.cfg.Keyring == nil {
 		return errors.New("this node has no key to decrypt secrets")
 	}
 	sealed, err := t.get.Get(ctx, m.Secrets.Envelope)
 	if err != nil {
 		return lost(m.Secrets.Envelope, err)
 	}
-	if t.secrets, err = secret.Open(m, sealed, t.r.cfg.Key); errors.Is(err, secret.ErrForeign) {
+	if t.secrets, err = t.r.cfg.Keyring.Open(m, sealed); errors.Is(err, secret.ErrForeign) {
 		return &Failed{Kind: protocol.FailLoad, Text: err.Error(), cause: err}
 	}
 	return err

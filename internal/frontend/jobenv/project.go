@@ -29,10 +29,7 @@ func suitsProject(name, value string) bool {
 	return err == nil && !slices.ContainsFunc(filepath.SplitList(value), isOutside)
 }
 
-// mayHoldCredential includes Git's configuration, whose variables work only together.
-func mayHoldCredential(name, value string) bool {
-	return secret.IsCredential(name+"="+value) || strings.HasPrefix(name, "GIT_CONFIG") || secret.MayHoldLogin(value)
-}
+func mayHoldCredential(name, value string) bool { return secret.MayHoldCredential(name + "=" + value) }
 
 // addProject seals the variables of Export.ProjectAll.
 func (h *heir) addProject() {
@@ -43,8 +40,7 @@ func (h *heir) addProject() {
 		}
 	}
 	if added := h.sealed[before:]; len(added) > 0 {
-		h.Sealed = append(h.Sealed, "sending your variables sealed, so that only the present workers can read them "+
-			"and run the job: "+ListNames(added))
+		h.Sealed = append(h.Sealed, "sending your variables sealed, so that only the job's workers can read them: "+ListNames(added))
 	}
 }
 

@@ -9,7 +9,6 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/frontend/parallel/bundle"
 	"github.com/meshnode/meshnode/internal/frontend/sbatch"
@@ -22,9 +21,8 @@ func (p *Steps) applySlurm(ctx context.Context, d *Description) ([]sbatch.Depend
 	if err != nil {
 		return nil, err
 	}
-	var peers []api.Peer
 	listNodes := sync.OnceValues(func() (nodes []sbatch.Node, err error) {
-		peers, _, err = p.Node.AllPeers(ctx)
+		peers, _, err := p.Node.AllPeers(ctx)
 		for _, member := range peers {
 			nodes = append(nodes, sbatch.NodeOf(member))
 		}
@@ -40,12 +38,7 @@ func (p *Steps) applySlurm(ctx context.Context, d *Description) ([]sbatch.Depend
 	d.temporary.add(t.Close)
 
 	if t.IsSlurm || d.Job.Project {
-		if _, err := listNodes(); err != nil {
-			return nil, err
-		}
-		if d.variables, err = passVariables(&d.Job, t, peers); err != nil {
-			return nil, err
-		}
+		d.variables = passVariables(&d.Job, t)
 	}
 	d.Begin = d.options.chooseBegin(t)
 	if t.TestOnly {

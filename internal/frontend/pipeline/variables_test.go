@@ -7,11 +7,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/frontend/jobenv"
 	"github.com/meshnode/meshnode/internal/frontend/sbatch"
 	"github.com/meshnode/meshnode/internal/frontend/script"
-	"github.com/meshnode/meshnode/protocol"
 )
 
 func TestPassVariables(t *testing.T) {
@@ -19,27 +17,17 @@ func TestPassVariables(t *testing.T) {
 	const pair = "TEST_TOKEN=correct-horse"
 	t.Setenv("TEST_TOKEN", "correct-horse")
 	t.Setenv("TEST_UNNAMED", "1")
-	old := api.Peer{Name: "old", Kinds: []protocol.ProgramKind{protocol.Exec}, Slots: 1, Memory: 4 << 30}
-	small := old
-	small.Memory = 1 << 30
-	small.Capabilities = []string{protocol.LabelSealedEnv}
 	for name, c := range map[string]struct {
-		script                           string
-		given                            []sbatch.Option
-		peers                            []api.Peer
-		isRefused, isSealed, hasProblems bool
+		script   string
+		given    []sbatch.Option
+		isSealed bool
 	}{
-		"a new worker":       {script: "#SBATCH --export=TEST_TOKEN", peers: []api.Peer{old, small}, isSealed: true},
-		"named in the text":  {script: "#SBATCH -J x\necho $TEST_TOKEN", peers: []api.Peer{small}, isSealed: true},
-		"no directives":      {script: "echo $TEST_TOKEN", peers: []api.Peer{small}, isSealed: true},
-		"an old worker":      {script: "#SBATCH --export=TEST_TOKEN", peers: []api.Peer{old}, isRefused: true},
-		"only the old fits":  {script: "#SBATCH --export=TEST_TOKEN --mem 2G", peers: []api.Peer{old, small}, isRefused: true},
-		"old, and not named": {script: "#SBATCH --export=ALL", peers: []api.Peer{old}, hasProblems: true},
-		"old, command line":  {given: []sbatch.Option{{Name: "export", Value: "TEST_TOKEN"}}, peers: []api.Peer{old}, isRefused: true},
-		"no worker, named":   {script: "#SBATCH --export=ALL,TEST_TOKEN", isRefused: true},
-		"no worker, a value": {script: "#SBATCH --export=" + pair, isRefused: true},
-		"no worker, in text": {script: "#SBATCH -J x\necho $TEST_TOKEN", hasProblems: true},
-		"no worker":          {script: "#SBATCH --export=ALL", hasProblems: true},
+		"exported":          {script: "#SBATCH --export=TEST_TOKEN", isSealed: true},
+		"with a value":      {script: "#SBATCH --export=" + pair, isSealed: true},
+		"command line":      {given: []sbatch.Option{{Name: "export", Value: "TEST_TOKEN"}}, isSealed: true},
+		"named in the text": {script: "#SBATCH -J x\necho $TEST_TOKEN", isSealed: true},
+		"no directives":     {script: "echo $TEST_TOKEN", isSealed: true},
+		"not named":         {script: "#SBATCH -J x"},
 	} {
 		if err := os.WriteFile("job.sh", []byte(c.script), 0o600); err != nil {
 			t.Fatal(err)
@@ -49,18 +37,12 @@ func TestPassVariables(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		_, err = passVariables(s, got, c.peers)
+		passVariables(s, got)
 		got.Close()
-		if (err != nil) != c.isRefused || strings.Contains(fmt.Sprint(err), "correct-horse") {
-			t.Errorf("%s: got the error %v", name, err)
-		}
-		if err != nil {
-			continue
-		}
 		if slices.Contains(s.Spec.Env, pair) || slices.Contains(s.Spec.SealedEnv, pair) != c.isSealed {
 			t.Errorf("%s: the token is not where it belongs; the notes are %q", name, got.Notes)
 		}
-		if (len(got.Problems) > 0) != c.hasProblems {
+		if len(got.Problems) > 0 {
 			t.Errorf("%s: the problems are %q", name, got.Problems)
 		}
 		if strings.Contains(fmt.Sprint(s.Spec.Env, s.Spec.SealedEnv), "TEST_UNNAMED") {

@@ -46,7 +46,7 @@ func (d *Delegation) CheckSigned(now time.Time, hasRole func(peer.ID, string) bo
 	switch {
 	case !hasRole(m.Submitter, protocol.RoleSubmit):
 		return d.refusal("has a submitter that was removed, or may not submit")
-	case !hasRole(d.Worker, protocol.RoleWork), m.Secrets != nil && !slices.Contains(m.Secrets.Recipients, d.Worker):
+	case !hasRole(d.Worker, protocol.RoleWork), m.Secrets.Excludes(d.Worker):
 		return d.refusal("may not run on this node")
 	case now.After(m.RunUntil):
 		return d.refusal("has expired")

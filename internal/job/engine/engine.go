@@ -24,6 +24,7 @@ import (
 	"github.com/meshnode/meshnode/internal/exec/attach"
 	"github.com/meshnode/meshnode/internal/exec/task"
 	"github.com/meshnode/meshnode/internal/job/executor"
+	"github.com/meshnode/meshnode/internal/job/jobkey"
 	"github.com/meshnode/meshnode/internal/job/ledger"
 	"github.com/meshnode/meshnode/internal/job/verify"
 	"github.com/meshnode/meshnode/internal/net/cluster"
@@ -48,6 +49,7 @@ type Config struct {
 	Runner   *task.Runner
 	Memos    executor.Memos
 	Repair   Repair
+	Keys     *jobkey.Service // may be nil if no job has variables that follow it
 	Group    *lifetime.Group
 	Logger   *slog.Logger
 	// DiskFull is called when the disk becomes full. It must not block.

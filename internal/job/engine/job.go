@@ -127,7 +127,7 @@ func (l *loop) setNodes(now time.Time, j *job) {
 	if l.Cluster.IsLocal(j.home) {
 		j.coordinator.SetMissing(l.members.missing)
 	}
-	l.perform(now, j.coordinator.SetNodes(now, l.members.candidates(j)))
+	l.perform(now, j.coordinator.SetNodes(now, l.Keys.Mark(j.plan, l.members.candidates(j))))
 }
 
 // loadJob adds a job with the records from its ledger on disk. It reports false if the loop is full.

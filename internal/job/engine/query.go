@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/meshnode/meshnode/internal/base/lifetime"
+	"github.com/meshnode/meshnode/internal/job/jobkey"
 	"github.com/meshnode/meshnode/internal/job/ledger"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -131,6 +132,18 @@ func (e *Engine) Stalled(ctx context.Context) (out []protocol.JobState) {
 		for j := range e.loop.open.all() {
 			if j.coordinator.Acting() && (j.coordinator.Waiting() != "" || j.plan.Manifest.Traits().Standing) {
 				out = append(out, j.state(now))
+			}
+		}
+	})
+	return out
+}
+
+// FollowedJobs implements jobkey.Coordinators.
+func (e *Engine) FollowedJobs(ctx context.Context) (out []jobkey.Job) {
+	e.loop.do(ctx, func(time.Time) {
+		for j := range e.loop.open.all() {
+			if j.plan.Manifest.Secrets.KeyFollows() && slices.Contains(j.coordinator.Stewards(), e.id) {
+				out = append(out, jobkey.Job{ID: j.plan.Job, Manifest: j.plan.Manifest, Nodes: e.loop.members.nodes})
 			}
 		}
 	})

@@ -5,9 +5,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/libp2p/go-libp2p/core/peer"
-
 	"github.com/meshnode/meshnode/internal/base/lifetime"
+	"github.com/meshnode/meshnode/internal/job/jobkey"
 	"github.com/meshnode/meshnode/internal/job/ledger"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/scheduler"
@@ -131,7 +130,7 @@ func (l *loop) failStranded(now time.Time, before map[protocol.CID]time.Time) ma
 				why = l.whyOrphan(j.plan.Manifest)
 			}
 		}
-		if l.lacksRecipients(j) {
+		if jobkey.IsLost(l.Cluster, j.plan) {
 			why = "every node that could decrypt its secrets was removed from the mesh; submit the job again, " +
 				"which encrypts them to the present members"
 		}
@@ -140,25 +139,6 @@ func (l *loop) failStranded(now time.Time, before map[protocol.CID]time.Time) ma
 		}
 	}
 	return orphans
-}
-
-// lacksRecipients reports whether a job has tasks left that only removed members could run. A recipient that
-// is offline, or unknown to this node, may still return.
-func (l *loop) lacksRecipients(j *job) bool {
-	m := j.plan.Manifest
-	mayReturn := func(id peer.ID) bool {
-		removed, _ := l.Cluster.Revoked(id)
-		return !removed
-	}
-	if m.Secrets == nil || slices.ContainsFunc(m.Secrets.Recipients, mayReturn) {
-		return false
-	}
-	for stage := range m.Stages {
-		if scheduler.NeedsOf(m, stage).Recipients != nil && j.plan.StageDone(stage) < m.Stages[stage].Tasks {
-			return true
-		}
-	}
-	return false
 }
 
 // isOrphan reports whether a job's submitter has lost the right to submit. No node starts its tasks, because

@@ -57,7 +57,7 @@ func (s *Service) checkLeader(leader peer.ID, m *protocol.Manifest) error {
 	nodes := m.Require.Nodes
 	requiresIDs := len(nodes) > 0 && !slices.ContainsFunc(nodes, isNodeName)
 	switch {
-	case m.Secrets != nil && !slices.Contains(m.Secrets.Recipients, leader):
+	case m.Secrets.Excludes(leader):
 		return errors.New("the job's secrets were not encrypted to it")
 	case requiresIDs && !slices.Contains(nodes, leader.String()):
 		return errors.New("it is not among the nodes that the job requires")

@@ -10,6 +10,7 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/exec/secret"
+	"github.com/meshnode/meshnode/internal/job/jobkey"
 	"github.com/meshnode/meshnode/internal/net/cluster"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/scheduler"
@@ -74,10 +75,19 @@ func (s *Service) seal(ctx context.Context, hold *storage.Hold, m *protocol.Mani
 	if len(secrets.Env) > 0 && !slices.Contains(m.Require.Labels, protocol.LabelSealedEnv) {
 		m.Require.Labels = slices.Concat(m.Require.Labels, []string{protocol.LabelSealedEnv})
 	}
-	recipients, err := s.recipients(ctx, m)
-	if err != nil {
-		return err
+	workers, refusal := s.recipients(ctx, m)
+	follows := secrets.MayFollow() && jobkey.MayFollow(m, workers)
+	if refusal != nil && !follows {
+		return refusal
 	}
+	var recipients []peer.ID
+	for _, n := range workers[:min(len(workers), protocol.MaxRecipients)] {
+		recipients = append(recipients, n.ID)
+	}
+	if len(recipients) == 0 { // this node keeps the key, and the job is accepted or refused like one without variables
+		recipients = []peer.ID{m.Submitter}
+	}
+
 	sealed, err := secret.Seal(m, secrets, recipients)
 	if err != nil {
 		return err
@@ -89,16 +99,19 @@ func (s *Service) seal(ctx context.Context, hold *storage.Hold, m *protocol.Mani
 	m.Secrets = secrets.Describe()
 	m.Secrets.Envelope = envelope
 	m.Secrets.Recipients = recipients
+	m.Secrets.Follows = follows
 	return nil
 }
 
-// recipients returns the live nodes of this region that can run all of a job's programs, and the
-// absent ones if the job waits for them. It fails with api.ErrNoCapableNode.
-func (s *Service) recipients(ctx context.Context, m *protocol.Manifest) ([]peer.ID, error) {
+// recipients returns the live nodes of this region that can run all of a job's programs, and the absent ones if the
+// job waits for them. If none of them is in service, it adds those of other regions. It fails with
+// api.ErrNoCapableNode.
+func (s *Service) recipients(ctx context.Context, m *protocol.Manifest) ([]scheduler.Node, error) {
 	whyNot := func(n *scheduler.Node) string {
 		for stage := range m.Stages {
 			needs := scheduler.NeedsOf(m, stage)
-			if why := n.Can(needs); why != "" && !(m.Policy.WaitForNode && n.CanLater(needs)) {
+			isAwaited := m.Policy.WaitForNode && !n.Guest && n.CanLater(needs)
+			if why := n.Can(needs); why != "" && !isAwaited {
 				return why
 			}
 		}
@@ -109,16 +122,20 @@ func (s *Service) recipients(ctx context.Context, m *protocol.Manifest) ([]peer.
 	if m.Policy.WaitForNode {
 		nodes = append(nodes, s.Cluster.Absent()...)
 	}
-	var ids []peer.ID
-	for _, n := range nodes {
-		if whyNot(&n) == "" && len(ids) < protocol.MaxRecipients {
-			ids = append(ids, n.ID)
+	isUnable := func(n scheduler.Node) bool { return whyNot(&n) != "" }
+	capable := slices.DeleteFunc(slices.Clone(nodes), isUnable)
+	isInService := func(n scheduler.Node) bool { return !n.Offline && !n.Draining }
+	if !slices.ContainsFunc(capable, isInService) && jobkey.MayBorrow(m) {
+		for _, n := range jobkey.RemoteNodes(ctx, s.Cluster) {
+			if !isUnable(n) && (!n.Offline || m.Policy.WaitForNode) {
+				capable = append(capable, n)
+			}
 		}
 	}
-	if len(ids) == 0 {
-		err := fmt.Errorf("%w: none in this region can run all of its programs: %s", api.ErrNoCapableNode, scheduler.Reasons(nodes, whyNot))
+	if len(capable) == 0 {
+		err := fmt.Errorf("%w: none can run all of its programs: %s", api.ErrNoCapableNode, scheduler.Reasons(nodes, whyNot))
 		err = protocol.WithLacks(err, scheduler.Lacks(nodes, m)...)
 		return nil, s.Cluster.ExplainBuilds(err, funcsOf(m))
 	}
-	return ids, nil
+	return capable, nil
 }

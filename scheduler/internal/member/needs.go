@@ -45,6 +45,7 @@ func NeedsOf(m *protocol.Manifest, stage int) protocol.Needs {
 	}
 	if m.Secrets != nil && len(n.Kinds) > 0 {
 		n.Recipients = m.Secrets.Recipients
+		n.KeyFollows = m.Secrets.Follows
 	}
 	return n
 }

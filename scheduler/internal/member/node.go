@@ -39,6 +39,9 @@ type Node struct {
 	// Guest means that the node is in another region than the job. It runs the job's programs, but
 	// tasks that only combine results stay in the job's region.
 	Guest bool
+	// LacksKey means that the node is not known to have been passed the key of the job's variables. Outside a
+	// job's own view it is unset, because a node that meets the requirements can get the key.
+	LacksKey bool
 	// Outdated means that the node's release cannot read protocol.ManifestCoordinated.
 	Outdated bool
 	// Portable means that the node is a laptop or the like, which may sleep or leave at any time. Any other node
@@ -89,7 +92,7 @@ func (n *Node) obstacle(needs protocol.Needs) (protocol.Lack, string) {
 	if n.NoWork {
 		return protocol.LackWorkRole, "its membership lacks the role work"
 	}
-	if needs.Recipients != nil && !slices.Contains(needs.Recipients, n.ID) {
+	if needs.Recipients != nil && !needs.KeyFollows && !slices.Contains(needs.Recipients, n.ID) {
 		return protocol.LackOther, "the job's secrets were not encrypted to it (submit the job again to include it)"
 	}
 	for _, k := range needs.Kinds {
@@ -146,7 +149,23 @@ func (n *Node) obstacle(needs protocol.Needs) (protocol.Lack, string) {
 	case needs.Memory > n.Has.Memory:
 		return protocol.LackMemory, fmt.Sprintf("it gives tasks %d MiB of memory, the task needs %d MiB", n.Has.Memory>>20, needs.Memory>>20)
 	}
-	return n.lacks(&needs)
+	if lack, why := n.lacks(&needs); why != "" {
+		return lack, why
+	}
+	return n.cannotGetKey(&needs) // last, because only a node that meets all other needs gets the key
+}
+
+// cannotGetKey returns the reason that the node cannot decrypt variables that follow their job, or "".
+func (n *Node) cannotGetKey(needs *protocol.Needs) (protocol.Lack, string) {
+	switch {
+	case !needs.KeyFollows || slices.Contains(needs.Recipients, n.ID):
+	case !slices.Contains(n.Has.Labels, protocol.LevelJobKeys.Label()):
+		return protocol.LackOther, "it cannot decrypt the job's variables, because it runs an earlier release (update it)"
+	case n.LacksKey:
+		return protocol.LackOther, "it cannot decrypt the job's variables yet (it gets their key once the submitter's node, " +
+			"or another node that could run the job, is online)"
+	}
+	return "", ""
 }
 
 // hasNoNetworkForRanks reports whether the node's ranks could use neither a private network nor the machine's.

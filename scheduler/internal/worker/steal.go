@@ -201,7 +201,7 @@ func (w *Worker) feedLifelines(now time.Time) []effect.Effect {
 // giveHalf removes the later half of the tasks that the thief can run from the queue, and sends
 // them. It returns nil if no task fits.
 func (w *Worker) giveHalf(now time.Time, thief peer.ID, number uint64, slots int, has protocol.Needs) []effect.Effect {
-	node := member.Node{ID: thief, Has: has}
+	node := member.Node{ID: thief, Has: has, LacksKey: true} // only coordinators know who has been passed a key
 	voter := VoterFilter(thief)
 	var fit []int // indexes into the queue
 	for i := range w.queue {

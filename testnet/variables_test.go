@@ -1,0 +1,170 @@
+package testnet_test
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/meshnode/meshnode/node"
+	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/testnet"
+)
+
+// variablesMesh is a mesh in which node 0 submits. Its function prints the variable RATE once the gate is open, and runs
+// on the nodes with the label "worker".
+type variablesMesh struct {
+	*testnet.Net
+	t    *testing.T
+	gate chan struct{}
+}
+
+func withVariablesMesh(t *testing.T, cfg testnet.Config, workers []int, f func(t *testing.T, m *variablesMesh)) {
+	t.Parallel()
+	m := &variablesMesh{}
+	cfg.Funcs = map[string]node.Func{"rate": func(ctx context.Context, _ io.Reader, out, _ io.Writer) error {
+		select {
+		case <-m.gate:
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+		_, err := fmt.Fprintln(out, node.Getenv(ctx, "RATE"))
+		return err
+	}}
+	cfg.Labels = map[int][]string{}
+	for _, i := range workers {
+		cfg.Labels[i] = []string{"worker"}
+	}
+	simulate(t, cfg, func(t *testing.T, net *testnet.Net) {
+		m.Net, m.t, m.gate = net, t, make(chan struct{})
+		f(t, m)
+	})
+}
+
+func (m *variablesMesh) submit(name string, env ...string) protocol.CID {
+	m.t.Helper()
+	path, _, _ := numbers(m.t, 1)
+	spec := node.JobSpec{Name: name, Map: function("rate"), Inputs: []string{path}, SealedEnv: append(env, "RATE=0.5")}
+	spec.Require.Labels = []string{"worker"}
+	spec.Policy.WaitForNode = true
+	job, err := m.Node(0).Submit(m.t.Context(), spec, nil)
+	if err != nil {
+		m.t.Fatal(err)
+	}
+	return job
+}
+
+func (m *variablesMesh) start(i int, disk testnet.Disk) {
+	m.t.Helper()
+	if err := m.Restart(m.t.Context(), i, disk); err != nil {
+		m.t.Fatal(err)
+	}
+}
+
+// overlap lets the running nodes meet, and some virtual time pass.
+func (m *variablesMesh) overlap() {
+	m.t.Helper()
+	if err := m.Converge(m.t.Context()); err != nil {
+		m.t.Fatal(err)
+	}
+	time.Sleep(10 * time.Second)
+}
+
+// drain retires a node at once, and returns the jobs that this blocks.
+func (m *variablesMesh) drain(i int) *node.BlockedJobs {
+	m.t.Helper()
+	st, err := m.Node(i).Drain(m.t.Context(), node.DrainOptions{Now: true, Stay: true}, nil)
+	if err != nil {
+		m.t.Fatal(err)
+	}
+	m.Kill(i)
+	return st.Blocked
+}
+
+func (m *variablesMesh) awaitReason(at int, job protocol.CID, reason string) {
+	m.t.Helper()
+	eventually(m.t, "the job's status says "+reason, func() bool {
+		st, _ := m.Node(at).JobStatus(m.t.Context(), job)
+		return strings.Contains(st.Waiting, reason)
+	})
+}
+
+func (m *variablesMesh) wantRate(at int, job protocol.CID) {
+	m.t.Helper()
+	close(m.gate)
+	ctx, cancel := context.WithTimeout(m.t.Context(), 2*time.Minute)
+	defer cancel()
+	if got, _ := finish(m.t, ctx, m.Node(at), job); got != "0.5\n" {
+		m.t.Errorf("the job printed %q", got)
+	}
+}
+
+// TestVariablesOutliveEveryServer replaces the server twice while the submitter is offline. The first one is lost, and
+// the second one restarts and is drained.
+func TestVariablesOutliveEveryServer(t *testing.T) {
+	cfg := testnet.Config{Nodes: 4, Absent: map[int]bool{2: true, 3: true}}
+	withVariablesMesh(t, cfg, []int{1, 2, 3}, func(t *testing.T, m *variablesMesh) {
+		job := m.submit("ordinary")
+		withToken := m.submit("with a credential", "API_TOKEN=made-up-123456")
+		m.Kill(0)
+
+		m.start(2, testnet.LoseDisk)
+		m.overlap()
+		time.Sleep(time.Minute) // for the copies of the inputs
+		m.Kill(1)
+		m.start(2, testnet.KeepDisk)
+
+		m.start(3, testnet.LoseDisk)
+		if blocked := m.drain(2); blocked != nil {
+			t.Errorf("the drain blocks %+v", blocked)
+		}
+		m.start(3, testnet.KeepDisk)
+		m.wantRate(3, job)
+		m.awaitReason(3, withToken, "not encrypted to it")
+	})
+}
+
+// TestJobWaitsForItsKey checks that a node which only coordinates a job does not get its key.
+func TestJobWaitsForItsKey(t *testing.T) {
+	cfg := testnet.Config{Nodes: 4, Absent: map[int]bool{3: true}}
+	withVariablesMesh(t, cfg, []int{1, 3}, func(t *testing.T, m *variablesMesh) {
+		job := m.submit("ordinary")
+		m.overlap()
+		m.Kill(0)
+		m.Kill(1)
+		m.start(3, testnet.LoseDisk)
+		m.awaitReason(2, job, "cannot decrypt the job's variables yet")
+
+		m.start(0, testnet.KeepDisk)
+		m.wantRate(2, job)
+	})
+}
+
+// TestVariablesFollowInAnotherRegion replaces the only worker, which is not in the job's region.
+func TestVariablesFollowInAnotherRegion(t *testing.T) {
+	cfg := testnet.Config{Nodes: 4, Regions: 2, Absent: map[int]bool{3: true}}
+	withVariablesMesh(t, cfg, []int{1, 3}, func(t *testing.T, m *variablesMesh) {
+		job := m.submit("ordinary")
+		m.Kill(0)
+		m.start(3, testnet.LoseDisk)
+		m.overlap()
+		m.Kill(1)
+		m.wantRate(2, job)
+	})
+}
+
+func TestDrainNamesTheJobsThatItBlocks(t *testing.T) {
+	cfg := testnet.Config{Nodes: 3, Absent: map[int]bool{2: true}}
+	withVariablesMesh(t, cfg, []int{1, 2}, func(t *testing.T, m *variablesMesh) {
+		m.submit("ordinary")
+		job := m.submit("with a credential", "API_TOKEN=made-up-123456")
+		m.start(2, testnet.LoseDisk)
+		m.overlap()
+		want := node.BlockedJob{Job: job, Name: "with a credential"}
+		if blocked := m.drain(1); blocked == nil || blocked.Count != 1 || blocked.Jobs[0] != want {
+			t.Errorf("the drain blocks %+v, want %+v", blocked, want)
+		}
+	})
+}
