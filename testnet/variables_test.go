@@ -85,10 +85,15 @@ func (m *variablesMesh) drain(i int) *node.BlockedJobs {
 
 func (m *variablesMesh) awaitReason(at int, job protocol.CID, reason string) {
 	m.t.Helper()
-	eventually(m.t, "the job's status says "+reason, func() bool {
-		st, _ := m.Node(at).JobStatus(m.t.Context(), job)
-		return strings.Contains(st.Waiting, reason)
-	})
+	for deadline := time.Now().Add(time.Minute); ; time.Sleep(100 * time.Millisecond) {
+		st, err := m.Node(at).JobStatus(m.t.Context(), job)
+		if strings.Contains(st.Waiting, reason) {
+			return
+		}
+		if time.Now().After(deadline) {
+			m.t.Fatalf("the job is %s, and waits because %q (%v); want %q", st.State, st.Waiting, err, reason)
+		}
+	}
 }
 
 func (m *variablesMesh) wantRate(at int, job protocol.CID) {
