@@ -85,7 +85,7 @@ func (m *variablesMesh) drain(i int) *node.BlockedJobs {
 
 func (m *variablesMesh) awaitReason(at int, job protocol.CID, reason string) {
 	m.t.Helper()
-	for deadline := time.Now().Add(time.Minute); ; time.Sleep(100 * time.Millisecond) {
+	for deadline := time.Now().Add(2 * protocol.Grace); ; time.Sleep(time.Second) { // a node that has just started holds its jobs
 		st, err := m.Node(at).JobStatus(m.t.Context(), job)
 		if strings.Contains(st.Waiting, reason) {
 			return
