@@ -21,6 +21,8 @@ const (
 	LevelOverrides Level = 2
 	// LevelAttempts is that of the nodes that delay attempts, blame nodes and report their crashes.
 	LevelAttempts Level = 2
+	// LevelJobKeys is that of the nodes that pass on and accept the key of a job's variables; see Secrets.Follows.
+	LevelJobKeys Level = 2
 
 	// CurrentLevel is that of this release.
 	CurrentLevel = LevelOverrides
