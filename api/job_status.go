@@ -121,6 +121,9 @@ type JobStatus struct {
 	// ChangedOutcomes takes further queries, so a node leaves it empty and "meshnode job status" adds it; see
 	// node.Node.ChangedOutcomes.
 	ChangedOutcomes []ChangedOutcome `json:"changed_outcomes,omitempty"`
+	// Candidates says why each member does not run a job that waits for a node. It is added like ChangedOutcomes;
+	// see node.Node.JobCandidates.
+	Candidates []protocol.Candidate `json:"candidates,omitempty"`
 }
 
 // Peer IDs need custom JSON encoding for two reasons. An empty ID can be encoded but not decoded.

@@ -40,6 +40,12 @@ type (
 	JobRun = api.JobRun
 	// ChangedOutcome links a job to an earlier one whose failure is void. See [api.ChangedOutcome].
 	ChangedOutcome = api.ChangedOutcome
+	// CandidateQuery asks which members can run a command. See [api.CandidateQuery].
+	CandidateQuery = api.CandidateQuery
+	// Candidates answers a CandidateQuery. See [api.Candidates].
+	Candidates = api.Candidates
+	// PeerCandidate is that answer for one member. See [api.PeerCandidate].
+	PeerCandidate = api.PeerCandidate
 	// RemovedJob describes the removal of a job. See [api.RemovedJob].
 	RemovedJob = api.RemovedJob
 	// Counter is a number that the programs of a job have added to. See [api.Counter].

@@ -6,6 +6,7 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/job/jobquery"
+	"github.com/meshnode/meshnode/internal/job/runnable"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -98,8 +99,9 @@ func (n *Node) JobInputs(ctx context.Context, job protocol.CID) ([]protocol.CID,
 }
 
 // Wait returns when a job has ended. It calls report, which may be nil, with each change it sees. It
-// fails with ErrUnknownJob: at once if every node responds that it does not know the job, and
-// otherwise after some time.
+// outlasts an outage, during which it reports the last status with [protocol.CauseCutOff]. It fails with
+// ErrUnknownJob if the job was removed, or if the nodes that should know it respond that they do not. Follow, Watch
+// and FollowLogs wait in the same way.
 func (n *Node) Wait(ctx context.Context, job protocol.CID, report func(JobStatus)) (JobStatus, error) {
 	return n.jobs.Wait(ctx, job, report)
 }
@@ -164,6 +166,17 @@ func (n *Node) Runs(ctx context.Context, job protocol.CID) ([]JobRun, error) {
 // its own void failures let start. It fails with ErrUnknownJob.
 func (n *Node) ChangedOutcomes(ctx context.Context, job protocol.CID) ([]ChangedOutcome, error) {
 	return n.jobs.ChangedOutcomes(ctx, job)
+}
+
+// Candidates says for each member whether it can run a command or a script, and why not. It fails with ErrInput.
+func (n *Node) Candidates(ctx context.Context, q CandidateQuery) (Candidates, error) {
+	return runnable.Candidates(ctx, n.cluster, q)
+}
+
+// JobCandidates says why each member does not run a job's next task. It is empty unless the job waits for a node.
+// It fails with ErrUnknownJob, and with ErrNotFound if the job's manifest is out of reach.
+func (n *Node) JobCandidates(ctx context.Context, job protocol.CID) ([]protocol.Candidate, error) {
+	return n.jobs.Candidates(ctx, job)
 }
 
 // Counters returns the sums of a job's counters over its finished tasks, sorted by group and name.

@@ -20,6 +20,7 @@ const (
 	CauseNoNode     Cause = "no_node"    // the job waits, because no node can or will take its tasks
 	CauseSilent     Cause = "silent"     // the job waits, because the nodes that run its tasks are silent
 	CauseAway       Cause = "away"       // the job waits, because nodes that are out of reach may be running it
+	CauseCutOff     Cause = "cut_off"    // the node that reports the job reaches none of the nodes that know it
 )
 
 // Lack names what keeps a node from running a task. A reader ignores a value that it does not know.

@@ -27,6 +27,7 @@ type ExplainAnswer struct {
 	Answerer
 	Story []Event `cbor:"10,keyasint,omitempty"`
 	Now   *Now    `cbor:"11,keyasint,omitempty"` // of the named task, or of the job
+	Stall *Stall  `cbor:"40,keyasint,omitempty"` // only from the active coordinator; earlier releases send none
 }
 
 // Bounded implements Answer.
@@ -34,7 +35,7 @@ func (a ExplainAnswer) Bounded() bool {
 	if a.Now != nil && (len(a.Now.State) > MaxName || len(a.Now.Text) > MaxText) {
 		return false
 	}
-	return len(a.Story) <= MaxStoryPage && all(a.Story, (*Event).bounded)
+	return len(a.Story) <= MaxStoryPage && all(a.Story, (*Event).bounded) && a.Stall.bounded()
 }
 
 // EventKind is the type of an Event.

@@ -274,6 +274,8 @@ type Holders struct {
 type Lend struct {
 	Needs Needs `cbor:"1,keyasint"` // of the tasks
 	Slots int   `cbor:"2,keyasint"` // the number of slots wanted
+	// Busy also asks for members that are full, in whose queues the tasks then wait. Earlier releases ignore it.
+	Busy bool `cbor:"3,keyasint,omitempty"`
 }
 
 // Bounded implements Question.
@@ -290,7 +292,7 @@ type LendAnswer struct {
 // Bounded implements Answer.
 func (a LendAnswer) Bounded() bool { return len(a.Lent) <= MaxLent && all(a.Lent, (*Lent).bounded) }
 
-// Lent describes a node with free capacity. Like gossip, it is only a hint.
+// Lent describes a node that can run the tasks. Like gossip, it is only a hint.
 type Lent struct {
 	Peer  peer.ID `cbor:"1,keyasint"`
 	Boot  uint64  `cbor:"2,keyasint"`

@@ -171,7 +171,7 @@ func (cl *cluster) whyNoNode(stage int) string {
 	needs := NeedsOf(cl.plan.Manifest, stage)
 	missed := ""
 	could := func(n Node) bool {
-		return n.CanLater(needs) && !cl.plan.votes.distrusted[n.ID]
+		return n.Assess(needs).Obstacle.Passes() && !cl.plan.votes.distrusted[n.ID]
 	}
 	if at := slices.IndexFunc(cl.live, could); at >= 0 {
 		missed = fmt.Sprintf("node %s could run it but accepts no work now (the job continues when it does); ", cl.live[at].ID)
@@ -179,10 +179,14 @@ func (cl *cluster) whyNoNode(stage int) string {
 		missed = fmt.Sprintf("node %s could run it but is offline (the job continues when it returns); ", cl.gone[at].ID)
 	}
 	return fmt.Sprintf("no live node can run stage %q: %s%s", cl.plan.Manifest.Stages[stage].Name, missed, Reasons(cl.live, func(n *Node) string {
-		if cl.plan.votes.distrusted[n.ID] && n.Can(needs) == "" {
-			return "other nodes disagree with its results"
+		c := n.Assess(needs)
+		if cl.plan.votes.distrusted[n.ID] && c.Obstacle.Passes() {
+			return distrustedReason
 		}
-		return n.Can(needs)
+		if cl.cannotRead(n) && c.Obstacle.Passes() {
+			return outdatedReason
+		}
+		return c.Reason
 	}))
 }
 

@@ -27,6 +27,8 @@ type placer interface {
 	backlog() backlog
 	// whyIdle explains why no task has run for a while, although place has met no obstacle.
 	whyIdle(now time.Time) wait
+	// whyDeclined returns why a capable node has not taken the next task, or "" if it has given no reason.
+	whyDeclined(node peer.ID) string
 }
 
 // backlog describes the tasks that wait for room.

@@ -188,7 +188,7 @@ func (p *spreader) whyNoRoom() wait {
 	}
 	reason := func(n *Node) string {
 		if slices.Contains(p.portTaken, n.ID) {
-			return "another replica has the port"
+			return portTakenReason
 		}
 		return cmp.Or(a.backoffs.refused[n.ID], a.tickets.reason(n.ID))
 	}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/scheduler/internal/member"
 )
 
 // idleDelay is how long no task must have run before a job is reported as waiting. There is always
@@ -63,9 +64,9 @@ func (a *auction) whyRefused(stage int, asked []Node) wait {
 	}
 	needs := NeedsOf(a.plan.Manifest, stage)
 	reasons := Reasons(asked, func(n *Node) string {
-		return cmp.Or(n.Can(needs), a.backoffs.refused[n.ID], a.space.reason(n.ID), a.tickets.reason(n.ID))
+		return cmp.Or(n.Can(needs), a.whyDeclined(n.ID), member.FullReason)
 	})
-	if a.plan.traits.Scripts && a.tickets.place() > 0 {
+	if a.tickets.place() > 0 {
 		return wait{"queued; " + reasons, protocol.CauseOther}
 	}
 	text := fmt.Sprintf("no live node accepts tasks of stage %q now: %s", a.plan.Manifest.Stages[stage].Name, reasons)

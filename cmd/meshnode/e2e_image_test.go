@@ -199,7 +199,7 @@ func (m *imageMesh) choosesPlatforms(t *testing.T, dir string) {
 	ref, _ := m.registry.Push("foreign", foreign)
 	m.a.expect(dir, 1, "it was built for linux/s390x, but the nodes", "submit", "--image", ref)
 	ref, _ = m.registry.Push("both", foreign, m.image("native"))
-	m.a.expect(dir, 1, "none of the nodes that run images (", "submit", "--image", ref, "--require", "node=a")
+	m.a.expect(dir, 1, "no node can run this job in an image: ", "submit", "--image", ref, "--require", "node=a")
 	m.a.expect(dir, 1, "ask for less", "submit", "--image", ref, "--cpus", "99")
 	wantOutput(t, m.a.expect(dir, 0, "", "submit", "--wait", "--image", ref), "native")
 	if n := m.pulls(foreign.Layers[1]); n != 0 {

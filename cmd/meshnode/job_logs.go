@@ -9,7 +9,9 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/meshnode/meshnode/internal/base/lifetime"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
+	"github.com/meshnode/meshnode/internal/cli/jobs/enter"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/internal/server/localapi"
 	"github.com/meshnode/meshnode/node"
@@ -187,6 +189,7 @@ func (p logPrinter) text(text string) error {
 // whenever the task changes.
 func followLogs(ctx context.Context, c *localapi.Client, job protocol.CID, p logPrinter) error {
 	last := ""
+	stop := lifetime.Start(ctx, func(ctx context.Context) { enter.NoteOutages(ctx, c, job, enter.Notes(p.note)) })
 	st, err := c.FollowLogs(ctx, job, func(part node.LogPart) error {
 		part.Text = p.ofRank(part.Text)
 		switch {
@@ -211,6 +214,7 @@ func followLogs(ctx context.Context, c *localapi.Client, job protocol.CID, p log
 		}
 		return p.text(part.Text)
 	})
+	stop()
 	if errors.As(err, new(*clierr.SignalError)) || errors.As(context.Cause(ctx), new(*clierr.SignalError)) {
 		return clierr.WithHint(err, "the job is still running; cancel it with: meshnode job cancel "+job.String())
 	}

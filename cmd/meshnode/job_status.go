@@ -37,6 +37,10 @@ ended are final. For its history, use meshnode job explain.`,
 		json:    true,
 		onNode: onJob(api.UseRead, func(x *invocation, job protocol.CID) error {
 			st, err := x.jobStatus(job)
+			if err == nil && overview.WaitsForNode(st) {
+				st.Candidates, err = route.JobCandidates.Call(x.ctx, x.node, job)
+				err = x.optional("the reasons of the nodes", err)
+			}
 			if err != nil || x.json {
 				return x.printJSON(st, err)
 			}
@@ -68,14 +72,19 @@ func (x *invocation) jobStatus(job protocol.CID) (node.JobStatus, error) {
 	}
 
 	st.ChangedOutcomes, err = route.ChangedOutcomes.Call(x.ctx, x.node, job)
+	return st, x.optional("changed outcomes of related jobs", err)
+}
+
+// optional handles the error of a query for some details of a status, which is valid without them.
+func (x *invocation) optional(details string, err error) error {
 	switch {
 	case err == nil || errors.Is(err, route.ErrOldNode) || errors.Is(err, route.ErrSandboxed):
 	case x.ctx.Err() != nil:
-		return st, err
-	default: // the rest is still valid
-		fmt.Fprintln(x.stderr, "meshnode: warning: changed outcomes of related jobs are not shown:", err)
+		return err
+	default:
+		fmt.Fprintf(x.stderr, "meshnode: warning: %s are not shown: %v\n", details, err)
 	}
-	return st, nil
+	return nil
 }
 
 // warnOfRivalFiles warns if a job may have got the files of a dependency's run that does not count.
@@ -131,6 +140,7 @@ func jobFacts(st node.JobStatus, d render.Description, known render.Names) [][]s
 		rows.Add("waiting", reason)
 		rows.Add("hint", remedy)
 	}
+	rows = append(rows, render.Candidates(st.Candidates, known)...)
 
 	if st.Port != 0 {
 		rows.Add("port", strconv.Itoa(st.Port))

@@ -263,7 +263,7 @@ class _Waiter:
         if now > self._asked + _STATUS_SECONDS:
             self._asked = now
             with contextlib.suppress(api.NodeError):  # its coordinators may be changing
-                self._waiting = self._job._attempts[-1].status(self._check_timeout)["waiting"]
+                self._waiting = self._job._attempts[-1].status_while_waiting(self._check_timeout)["waiting"]
         self.progress.update(self.done, self.failed, self._waiting)
         self._check_timeout()
 

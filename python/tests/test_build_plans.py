@@ -46,6 +46,11 @@ def peer(name: str, arch: str, libc: str = "glibc-2.36", pythons: str = VERSION,
     }
 
 
+def members(*peers: dict[str, Any]) -> list[dict[str, Any]]:
+    """Returns the node's answer for some peers, which may name their obstacle."""
+    return [{"peer": one, "obstacle": one.get("obstacle", "")} for one in peers]
+
+
 class TestFromMac(unittest.TestCase):
     def setUp(self) -> None:
         stack = contextlib.ExitStack()
@@ -65,17 +70,17 @@ class TestFromMac(unittest.TestCase):
     def plan(self, *peers: dict[str, Any], **require: Any) -> builds.Build:
         installed = distributions.read_all([str(self.site)])
         needs = builds.Needs(installed, None, lambda: distributions.read_requirements(f"{self.home}/locked.txt"))
-        return builds.plan(needs._replace(listing=f"{self.home}/listing"), worker_platforms.among(list(peers), require))
+        workers = worker_platforms.among(members(*peers), require)
+        return builds.plan(needs._replace(listing=f"{self.home}/listing"), workers)
 
     def test_which_workers_get_a_build(self) -> None:
-        mac, server = peer("mac", "arm64", "macOS-14.5"), peer("server", "amd64", gpus=[{"memory": 8}])
+        mac, server = peer("mac", "arm64", "macOS-14.5"), peer("server", "amd64")
         cases: list[tuple[dict[str, Any], dict[str, Any], list[str]]] = [
             (mac, {}, []),
-            (mac, {"milli_gpus": 1000}, ["server"]),
-            (mac, {"labels": ["os=linux"]}, ["server"]),
-            (mac, {"nodes": ["server"]}, ["server"]),
-            ({**mac, "state": "away"}, {}, ["server"]),
-            ({**mac, "kinds": ["wasm"]}, {}, ["server"]),
+            ({**mac, "obstacle": "busy"}, {}, []),
+            ({**mac, "obstacle": "unable"}, {"milli_gpus": 1000}, ["server"]),
+            ({**mac, "obstacle": "region"}, {}, ["server"]),
+            ({**mac, "obstacle": "offline", "state": "away"}, {}, ["server"]),
             (peer("no wheel", "arm64", slots=64), {}, ["server"]),
             (peer("too old", "amd64", "glibc-2.17"), {}, ["server"]),
             (peer("older", "amd64", "glibc-2.31"), {}, ["older", "server"]),
@@ -125,7 +130,7 @@ class TestFromMac(unittest.TestCase):
             self.assertEqual(answer["problem"].partition(":")[0], problem)
 
     def test_a_python_job_runs_only_its_builds(self) -> None:
-        workers = worker_platforms.among([peer("server", "amd64")], {})
+        workers = worker_platforms.among(members(peer("server", "amd64")), {})
         with contextlib.ExitStack() as stack:
             stack.enter_context(mock.patch.object(sys, "path", [*sys.path, str(self.site)]))
             stack.enter_context(mock.patch("meshnode._packages.modules.sites", return_value=[str(self.site)]))
@@ -154,7 +159,7 @@ class TestFromMac(unittest.TestCase):
         self.assertEqual((build.interpreter, build.required_labels()), ("python", ()))
 
     def test_a_worker_that_may_run_the_job_prevents_a_refusal(self) -> None:
-        unreported = {"state": "away", "kinds": None, "memory": 0}
+        unreported = {"state": "away", "kinds": None, "memory": 0, "obstacle": "unknown"}
         others = [
             peer("asleep", "arm64", "macOS-14.5", **unreported),
             peer("never seen", "", platform=None, capabilities=None, **unreported),
@@ -168,14 +173,24 @@ class TestFromMac(unittest.TestCase):
 
     def test_starting_members_and_other_regions_count(self) -> None:
         server, mac = peer("server", "amd64"), peer("mac", "arm64", "macOS-14.5")
+        starting = {**mac, "kinds": None, "obstacle": "unknown"}
+        near, both = ({"members": members(*peers), "silent": []} for peers in ([server], [server, mac]))
         cases: list[tuple[list[Any], bool]] = [
-            ([[server, {**mac, "kinds": None}], [server, mac]], True),
-            ([[server], {"peers": [server, mac], "silent": None}], True),
-            ([[server], {"peers": [server], "silent": ["far"]}], False),
+            ([{"members": members(server, starting)}, both], True),
+            ([near, both], True),
+            ([near, {**near, "silent": ["far"]}], False),
+            ([None, {"peers": [server, mac]}], True),  # a node of an earlier release
         ]
         for answers, ready in cases:
             with mock.patch.object(connection, "ask", side_effect=answers):
                 self.assertEqual([w.ready for w in worker_platforms.capable({}) if w.is_like_this_machine()], [ready])
+
+    def test_an_old_node_cannot_choose_between_platforms(self) -> None:
+        server, mac = peer("server", "amd64"), peer("mac", "arm64", "macOS-14.5")
+        with mock.patch.object(connection, "ask", side_effect=[None, {"peers": [server]}]):
+            self.assertEqual(len(worker_platforms.capable({"cores": 2})), 1)
+        with mock.patch.object(connection, "ask", side_effect=[None, {"peers": [server, mac]}]):
+            self.assertRaisesRegex(MeshError, "update and restart", worker_platforms.capable, {"cores": 2})
 
     def test_an_index_of_pip_alone_stops_the_uv_in_path(self) -> None:
         (self.home / "pip.conf").write_text("[global]\nextra-index-url =\n  http://127.0.0.1:1/simple\n")

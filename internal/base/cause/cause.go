@@ -15,6 +15,7 @@ var (
 	ErrDirectoryCID     = errors.New("a CID names a folder instead of a file")
 	ErrDrainInterrupted = errors.New("another request has taken over or canceled the drain")
 	ErrNoMemberKnows    = errors.New("every member has answered that it does not know a job")
+	ErrCutOff           = errors.New("the nodes that may know a job are out of reach")
 )
 
 // Mark returns an error with the text and the chain of err, which also matches the given cause. It

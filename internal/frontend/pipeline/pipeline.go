@@ -46,14 +46,15 @@ type Steps struct {
 	Watch func(Transfer) (report api.Progress, done func())
 }
 
-// PeerLister lists the members of all regions.
-type PeerLister interface {
-	AllPeers(ctx context.Context) (peers []api.Peer, silent []string, err error)
+// Assessor says which members can run a command.
+type Assessor interface {
+	Candidates(ctx context.Context, q api.CandidateQuery) (api.Candidates, error)
 }
 
 // Node is the node that submits the job.
 type Node interface {
-	PeerLister
+	Assessor
+	AllPeers(ctx context.Context) (peers []api.Peer, silent []string, err error)
 	// CheckServices fails if the node's release has no services.
 	CheckServices(ctx context.Context) error
 	JobStatus(ctx context.Context, job protocol.CID) (api.JobStatus, error)

@@ -43,6 +43,10 @@ func (*fakeMesh) AllPeers(context.Context) ([]api.Peer, []string, error) {
 	return []api.Peer{{Name: "a"}}, nil, nil
 }
 
+func (*fakeMesh) Candidates(context.Context, api.CandidateQuery) (api.Candidates, error) {
+	return api.Candidates{Members: []api.PeerCandidate{{Peer: api.Peer{Name: "a"}, Obstacle: protocol.ObstacleUnknown}}}, nil
+}
+
 func (*fakeMesh) CheckServices(context.Context) error { return nil }
 
 func (*fakeMesh) JobStatus(_ context.Context, job protocol.CID) (api.JobStatus, error) {

@@ -7,12 +7,11 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/frontend/native"
-	"github.com/meshnode/meshnode/internal/frontend/sbatch"
 	"github.com/meshnode/meshnode/protocol"
 )
 
 // PlacePrograms restricts a job to the nodes that can run its compiled programs, and fails if no node can.
-func PlacePrograms(ctx context.Context, node PeerLister, job native.Job, need *protocol.Require, notify func(Notice)) error {
+func PlacePrograms(ctx context.Context, node Assessor, job native.Job, need *protocol.Require, notify func(Notice)) error {
 	programs := native.Find(job)
 	if len(programs) == 0 {
 		return nil
@@ -52,19 +51,17 @@ func (p *Steps) checkReplacements(ctx context.Context, spec api.RetrySpec, need 
 	}
 }
 
-// workersFor returns the members that suit a job and are large enough for it, and those of which that is unknown.
-func workersFor(ctx context.Context, node PeerLister, need protocol.Require) (workers []native.Worker) {
-	peers, silent, _ := node.AllPeers(ctx) // the submission reports a failure
-	if len(silent) > 0 {
+// workersFor returns the members that could run a job, and those of which that is unknown.
+func workersFor(ctx context.Context, node Assessor, need protocol.Require) (workers []native.Worker) {
+	answer, _ := node.Candidates(ctx, api.CandidateQuery{Require: need}) // the submission reports a failure
+	if len(answer.Silent) > 0 {
 		workers = append(workers, native.Worker{})
 	}
-	for _, p := range peers {
-		n := sbatch.NodeOf(p)
-		hasRoom := n.Slots >= need.Cores && n.Memory >= need.Memory && n.GPUs*protocol.WholeGPU >= need.MilliGPUs
-		switch {
-		case n.Suits(need) && hasRoom:
-			workers = append(workers, native.Worker{ID: n.ID, Name: p.Name, Labels: slices.Concat(p.Platform, p.Capabilities)})
-		case len(p.Kinds) == 0 && !p.Self:
+	for _, m := range answer.Members {
+		switch p := m.Peer; {
+		case m.Obstacle.Passes():
+			workers = append(workers, native.Worker{ID: p.ID.String(), Name: p.Name, Labels: slices.Concat(p.Platform, p.Capabilities)})
+		case m.Obstacle == protocol.ObstacleUnknown:
 			workers = append(workers, native.Worker{Name: p.Name})
 		}
 	}

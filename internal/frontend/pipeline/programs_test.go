@@ -17,10 +17,10 @@ type meshOn struct {
 	system string
 }
 
-func (m meshOn) AllPeers(context.Context) ([]api.Peer, []string, error) {
+func (m meshOn) Candidates(context.Context, api.CandidateQuery) (api.Candidates, error) {
 	worker := api.Peer{Name: "a", Slots: 1, Memory: 1, Platform: []string{"os=" + m.system, "arch=" + runtime.GOARCH}}
 	worker.Kinds = append(worker.Kinds, protocol.Exec)
-	return []api.Peer{worker}, nil, nil
+	return api.Candidates{Members: []api.PeerCandidate{{Peer: worker}}}, nil
 }
 
 func TestRetryWarnsOfAnotherPlatform(t *testing.T) {

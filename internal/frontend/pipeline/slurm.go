@@ -7,7 +7,6 @@ import (
 	"os"
 	"slices"
 	"strings"
-	"sync"
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/cause"
@@ -22,14 +21,13 @@ func (p *Steps) applySlurm(ctx context.Context, d *Description) ([]sbatch.Depend
 	if err != nil {
 		return nil, err
 	}
-	var peers []api.Peer
-	listNodes := sync.OnceValues(func() (nodes []sbatch.Node, err error) {
-		peers, _, err = p.Node.AllPeers(ctx)
-		for _, member := range peers {
+	listNodes := func(q api.CandidateQuery) (nodes []sbatch.Node, err error) {
+		answer, err := p.Node.Candidates(ctx, q)
+		for _, member := range answer.Members {
 			nodes = append(nodes, sbatch.NodeOf(member))
 		}
 		return nodes, err
-	})
+	}
 	if err := checkExclude(&d.options, listNodes); err != nil {
 		return nil, err
 	}
@@ -40,7 +38,8 @@ func (p *Steps) applySlurm(ctx context.Context, d *Description) ([]sbatch.Depend
 	d.temporary.add(t.Close)
 
 	if t.IsSlurm || d.Job.Project {
-		if _, err := listNodes(); err != nil {
+		peers, _, err := p.Node.AllPeers(ctx)
+		if err != nil {
 			return nil, err
 		}
 		if d.variables, err = passVariables(&d.Job, t, peers); err != nil {
@@ -61,12 +60,12 @@ func (p *Steps) applySlurm(ctx context.Context, d *Description) ([]sbatch.Depend
 }
 
 // checkExclude refuses an --exclude that was meant for a project's files, which would then be sent.
-func checkExclude(o *Options, listNodes func() ([]sbatch.Node, error)) error {
+func checkExclude(o *Options, listNodes sbatch.Members) error {
 	for _, option := range o.Sbatch {
 		if !o.Project || option.Name != "exclude" {
 			continue
 		}
-		nodes, err := listNodes()
+		nodes, err := listNodes(api.CandidateQuery{})
 		if err != nil {
 			return err
 		}

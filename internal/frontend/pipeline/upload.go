@@ -7,7 +7,6 @@ import (
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
-	"github.com/meshnode/meshnode/internal/frontend/sbatch"
 	"github.com/meshnode/meshnode/internal/frontend/script"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -150,23 +149,20 @@ func Suggest(notify func(Notice), flags []string) {
 }
 
 // ReportPlaces names the workers that suit a job and would ignore its places. Later releases warn by themselves.
-func ReportPlaces(ctx context.Context, node PeerLister, need protocol.Require, notify func(Notice)) {
-	peers, _, _ := node.AllPeers(ctx) // the submission reports a failure
+func ReportPlaces(ctx context.Context, node Assessor, need protocol.Require, notify func(Notice)) {
+	if len(need.Mounts) > 0 { // only later releases have those
+		return
+	}
+	answer, _ := node.Candidates(ctx, api.CandidateQuery{Require: need}) // the submission reports a failure
 	var old []string
-	for _, p := range peers {
-		if ignoresPlaces(p, need) {
-			old = append(old, p.Name)
+	for _, m := range answer.Members {
+		if m.Obstacle.Passes() && !slices.Contains(m.Peer.Capabilities, protocol.LabelPlaces) {
+			old = append(old, m.Peer.Name)
 		}
 	}
 	if len(old) > 0 {
 		notify(NodesWithoutPlaces{old})
 	}
-}
-
-// ignoresPlaces reports whether a peer can get a job's tasks, and would run them without their places.
-func ignoresPlaces(p api.Peer, need protocol.Require) bool {
-	isEarlier := !slices.Contains(p.Capabilities, protocol.LabelPlaces)
-	return isEarlier && len(need.Mounts) == 0 && sbatch.NodeOf(p).Suits(need)
 }
 
 // Submit makes the mesh accept an uploaded job, and returns its ID.

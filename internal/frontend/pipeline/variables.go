@@ -11,6 +11,7 @@ import (
 	"github.com/meshnode/meshnode/internal/frontend/jobenv"
 	"github.com/meshnode/meshnode/internal/frontend/sbatch"
 	"github.com/meshnode/meshnode/internal/frontend/script"
+	"github.com/meshnode/meshnode/internal/job/candidate"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -75,11 +76,8 @@ func dropSealed(spec *api.JobSpec, t *sbatch.Translation) (dropped []string, err
 // reports that of none.
 func canSeal(peers []api.Peer, spec *api.JobSpec) bool {
 	need := spec.Require
-	return slices.ContainsFunc(peers, func(p api.Peer) bool {
-		n := sbatch.NodeOf(p)
-		hasRoom := n.Slots >= need.Cores && n.GPUs*protocol.WholeGPU >= need.MilliGPUs
-		hasMemory := n.Memory >= max(need.Memory, spec.Memory)
-		fits := n.Suits(need) && hasRoom && hasMemory
-		return fits && slices.Contains(p.Capabilities, protocol.LabelSealedEnv)
-	})
+	need.Memory = max(need.Memory, spec.Memory)
+	need.Labels = append(slices.Clip(need.Labels), protocol.LabelSealedEnv)
+	answer := candidate.Answer(candidate.FromPeers(peers), api.CandidateQuery{Require: need})
+	return slices.ContainsFunc(answer, func(m api.PeerCandidate) bool { return m.Obstacle.Passes() })
 }

@@ -45,7 +45,7 @@ func TestPassVariables(t *testing.T) {
 			t.Fatal(err)
 		}
 		s := &script.Options{Words: []string{"job.sh"}}
-		got, err := sbatch.Translate(s, c.given, func() ([]sbatch.Node, error) { return nil, nil })
+		got, err := sbatch.Translate(s, c.given, func(api.CandidateQuery) ([]sbatch.Node, error) { return nil, nil })
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -20,40 +20,37 @@ import (
 // maxHosts bounds the expansion of a host list.
 const maxHosts = 1 << 16
 
-// Node is a member, and what it offers to one task. One that runs no commands has no slots.
+// Node is a member, and what it offers to one task.
 type Node struct {
-	ID, Name    string
-	Labels      []string
+	Name        string
 	Slots, GPUs int
 	Memory      int64
-	NoNetwork   bool // its tasks cannot have the network
+	Suits       bool // it could run the task that was asked about
 	Away        bool // it would not take a task now
 	Outdated    bool // see api.Peer
 }
 
-// NodeOf describes what a peer offers to commands.
-func NodeOf(p api.Peer) Node {
-	n := Node{ID: p.ID.String(), Name: p.Name, Labels: slices.Concat(p.Labels, p.Platform, p.Capabilities)}
+// Members asks the local node which members can run a task, and returns all members.
+type Members func(api.CandidateQuery) ([]Node, error)
+
+// NodeOf describes a member of the node's answer.
+func NodeOf(c api.PeerCandidate) Node {
+	p := c.Peer
+	n := Node{Name: p.Name, Slots: p.Slots, GPUs: len(p.GPUs), Memory: p.Memory, Suits: c.Obstacle.Passes()}
 	n.Away = p.State != api.Alive || p.Draining || p.Paused
-	isOldSelf := p.Self && !slices.Contains(p.Capabilities, protocol.LabelSchedules) // such a node marks no peer
-	n.Outdated = p.Outdated || isOldSelf
-	n.NoNetwork = p.Sandbox && !p.SandboxNetwork
-	if slices.Contains(p.Kinds, protocol.Exec) && p.Memory > 0 {
-		n.Slots = p.Slots
-		n.GPUs = len(p.GPUs)
-		n.Memory = p.Memory
-	}
+	n.Outdated = IsOutdated(p)
 	return n
 }
 
-// Suits reports whether the node runs commands, and has the name and the labels that a job requires.
-func (n Node) Suits(need protocol.Require) bool {
-	isNamed := len(need.Nodes) == 0 || slices.Contains(need.Nodes, n.Name) || slices.Contains(need.Nodes, n.ID)
-	return n.Slots > 0 && isNamed && n.hasLabels(need.Labels)
+// IsOutdated is like api.Peer.Outdated, but also recognizes a local node of such a release, which marks no peer.
+func IsOutdated(p api.Peer) bool {
+	return p.Outdated || p.Self && !slices.Contains(p.Capabilities, protocol.LabelSchedules)
 }
 
-func (n Node) hasLabels(labels []string) bool {
-	return !slices.ContainsFunc(labels, func(label string) bool { return !slices.Contains(n.Labels, label) })
+// suitable returns the members that could run a task.
+func (m Members) suitable(q api.CandidateQuery) ([]Node, error) {
+	nodes, err := m(q)
+	return slices.DeleteFunc(nodes, func(n Node) bool { return !n.Suits }), err
 }
 
 var (
@@ -108,12 +105,17 @@ func expandHosts(list string) (hosts []string, err error) {
 
 // place restricts a job to the nodes that the script selects. Names and features that the mesh does not
 // have belong to the script's cluster, and are ignored.
-func (t *Translation) place(r *request, need *protocol.Require, nodes []Node) error {
-	features := strings.FieldsFunc(r.constraint, func(c rune) bool { return c == '&' || c == ',' })
-	if slices.ContainsFunc(nodes, func(n Node) bool { return n.Slots > 0 && n.hasLabels(features) }) {
-		need.Labels = slices.Concat(need.Labels, features)
-	} else if len(features) > 0 {
-		t.notef("ignoring --constraint=%s, because no worker has such labels", r.constraint)
+func (t *Translation) place(r *request, need *protocol.Require, nodes []Node, members Members) error {
+	if features := strings.FieldsFunc(r.constraint, func(c rune) bool { return c == '&' || c == ',' }); len(features) > 0 {
+		labeled, err := members.suitable(api.CandidateQuery{Require: protocol.Require{Labels: features}})
+		if err != nil && !errors.Is(err, api.ErrInput) { // no node has labels beyond the limits
+			return err
+		}
+		if len(labeled) > 0 {
+			need.Labels = slices.Concat(need.Labels, features)
+		} else {
+			t.notef("ignoring --constraint=%s, because no worker has such labels", r.constraint)
+		}
 	}
 	if len(need.Nodes) > 0 { // --require wins
 		return nil
@@ -125,7 +127,7 @@ func (t *Translation) place(r *request, need *protocol.Require, nodes []Node) er
 	}
 	for _, n := range nodes {
 		isListed := len(listed) == 0 || slices.Contains(listed, n.Name)
-		if n.Slots > 0 && isListed && !slices.Contains(excluded, n.Name) {
+		if n.Suits && isListed && !slices.Contains(excluded, n.Name) {
 			need.Nodes = append(need.Nodes, n.Name)
 		}
 	}
@@ -162,12 +164,10 @@ func (r *request) wanted(need protocol.Require) Node {
 	return want
 }
 
-// offers returns how much of what a script wants each suitable node has, the best first.
-func offers(want Node, need protocol.Require, nodes []Node) (covered []Node) {
+// offers returns how much of what a script wants each node has, the best first.
+func offers(want Node, nodes []Node) (covered []Node) {
 	for _, n := range nodes {
-		if n.Suits(need) {
-			covered = append(covered, Node{Slots: min(n.Slots, want.Slots), GPUs: min(n.GPUs, want.GPUs), Memory: min(n.Memory, want.Memory)})
-		}
+		covered = append(covered, Node{Slots: min(n.Slots, want.Slots), GPUs: min(n.GPUs, want.GPUs), Memory: min(n.Memory, want.Memory)})
 	}
 	sorting.By(covered, func(a, b Node) int {
 		return cmp.Or(cmp.Compare(b.GPUs, a.GPUs), cmp.Compare(b.Memory, a.Memory), cmp.Compare(b.Slots, a.Slots))
@@ -180,7 +180,7 @@ func (t *Translation) reserve(a allocation, o *script.Options) {
 	need := &o.Spec.Require
 	want := a.each.wanted(*need)
 	got := want
-	best := offers(want, *need, a.candidates)
+	best := offers(want, a.candidates)
 	for _, n := range best[:min(len(best), a.nodes)] {
 		got = Node{Slots: min(got.Slots, n.Slots), GPUs: min(got.GPUs, n.GPUs), Memory: min(got.Memory, n.Memory)}
 	}

@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 	"github.com/meshnode/meshnode/internal/frontend/script"
 	"github.com/meshnode/meshnode/internal/frontend/shelltext"
@@ -59,15 +60,20 @@ func (a allocation) shortfall(want any, resource string, got any) string {
 
 // spread gives a job as many of the nodes that it asks for as the mesh has. A job on one node has no ranks, and so
 // runs on nodes of any release.
-func (t *Translation) spread(r *request, o *script.Options, nodes []Node) allocation {
-	single := allocation{nodes: 1, each: r, candidates: nodes}
-	if r.nodes.most == 0 {
-		return single
+func (t *Translation) spread(r *request, o *script.Options, nodes []Node, members Members) (allocation, error) {
+	need := o.Spec.Require
+	suitable, err := members.suitable(api.CandidateQuery{Require: protocol.Require{Nodes: need.Nodes, Labels: need.Labels}})
+	single := allocation{nodes: 1, each: r, candidates: suitable}
+	if err != nil || r.nodes.most == 0 {
+		return single, err
 	}
 	most := min(r.nodes.most, cmp.Or(r.tasksInAll, r.nodes.most))
-	able := ableNodes(o, nodes)
+	able, err := ableNodes(o, members)
+	if err != nil {
+		return single, err
+	}
 	count := min(most, len(able), protocol.MaxRanks)
-	for count > 1 && !haveAsMuch(r.onEachOf(count), o.Spec.Require, able, count, nodes) {
+	for count > 1 && !haveAsMuch(r.onEachOf(count), o.Spec.Require, able, count, suitable) {
 		count--
 	}
 	reason := "no more nodes of this release suit it"
@@ -86,12 +92,12 @@ func (t *Translation) spread(r *request, o *script.Options, nodes []Node) alloca
 	if count == 1 {
 		o.Spec.Require.Network = o.Spec.Require.Network || o.Spec.Ranks.HostNetwork
 		o.Spec.Ranks = protocol.Ranks{}
-		return single
+		return single, nil
 	}
 	o.Spec.Ranks.Nodes = count
 	o.Spec.Ranks.FirstOnly = true
 	t.notef("the script runs on the first of %d nodes, and starts processes on the others with srun, mpirun or ssh", count)
-	return allocation{nodes: count, each: r.onEachOf(count), candidates: able}
+	return allocation{nodes: count, each: r.onEachOf(count), candidates: able}, nil
 }
 
 // preparePlainRanks handles a job on several nodes that is not a Slurm script. With FirstOnly, it shares the
@@ -139,27 +145,19 @@ func nodesText(count int) string {
 }
 
 // ableNodes returns the nodes that could run a rank of a job now, with what submit's own options ask for.
-func ableNodes(o *script.Options, nodes []Node) []Node {
-	need := o.Spec.Require
-	labels := []string{protocol.LabelRanks, protocol.LabelRankNetwork}
-	if o.Spec.Ranks.HostNetwork {
-		labels = labels[:1]
-	}
-	needsNetwork := need.Network || o.Spec.Ranks.HostNetwork
-	return slices.DeleteFunc(slices.Clone(nodes), func(n Node) bool {
-		isAble := n.Suits(need) && n.hasLabels(labels) && !n.Away
-		hasRoom := n.Slots >= need.Cores && n.GPUs*protocol.WholeGPU >= need.MilliGPUs
-		hasMemory := n.Memory >= max(need.Memory, o.Spec.Memory)
-		fits := isAble && hasRoom && hasMemory
-		return !fits || needsNetwork && n.NoNetwork
-	})
+func ableNodes(o *script.Options, members Members) ([]Node, error) {
+	q := api.CandidateQuery{Require: o.Spec.Require, Ranks: protocol.Ranks{Nodes: 2, HostNetwork: o.Spec.Ranks.HostNetwork}}
+	q.Require.Network = q.Require.Network || q.Ranks.HostNetwork
+	q.Require.Memory = max(q.Require.Memory, o.Spec.Memory)
+	nodes, err := members.suitable(q)
+	return slices.DeleteFunc(nodes, func(n Node) bool { return n.Away }), err
 }
 
 // haveAsMuch reports whether count of the able nodes offer a script as many GPUs and as much memory as the best of
 // all does. Fewer CPUs only slow it down, but less of those could make it fail where one node would do.
 func haveAsMuch(r *request, need protocol.Require, able []Node, count int, all []Node) bool {
 	want := r.wanted(need)
-	best, last := offers(want, need, all)[0], offers(want, need, able)[count-1]
+	best, last := offers(want, slices.Concat(all, able))[0], offers(want, able)[count-1]
 	return last.GPUs == best.GPUs && last.Memory >= best.Memory
 }
 

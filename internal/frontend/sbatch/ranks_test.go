@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/frontend/script"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -14,17 +15,15 @@ func TestNodes(t *testing.T) {
 	t.Chdir(t.TempDir())
 	t.Setenv("HOME", t.TempDir())
 	able := []string{protocol.LabelRanks, protocol.LabelRankNetwork}
-	mesh := []Node{
-		{Name: "a", Labels: able, Slots: 8, GPUs: 2, Memory: 1 << 34},
-		{Name: "b", Labels: able, Slots: 4, Memory: 1 << 34},
-		{Name: "c", Labels: able, Slots: 2, Memory: 1 << 30},
-		{Name: "away", Labels: able, Slots: 8, GPUs: 2, Memory: 1 << 34, Away: true},
-		{Name: "plain", Slots: 8, Memory: 1 << 34},
+	away := worker("away", 8, 2, 1<<34, able...)
+	away.State = api.Away
+	mesh := []api.Peer{
+		worker("a", 8, 2, 1<<34, able...), worker("b", 4, 0, 1<<34, able...), worker("c", 2, 0, 1<<30, able...), away, worker("plain", 8, 0, 1<<34),
 	}
 	for _, c := range []struct {
 		text         string
 		flag         int // --nodes
-		more         []Node
+		more         []api.Peer
 		nodes, cores int
 		env, problem string
 	}{
@@ -42,7 +41,7 @@ func TestNodes(t *testing.T) {
 		{text: "#SBATCH -N 3 -c 4", nodes: 3, cores: 2, problem: "4 CPUs on each node, but gets 2"},
 		{text: "#SBATCH -N 3 --mem 2G", nodes: 2, problem: "runs on 2 nodes"},
 		{text: "#SBATCH -N 2 --gpus 2", env: "GPUS_ON_NODE=2", problem: "runs on one node"},
-		{text: "#SBATCH -N 2", more: []Node{{Name: "old", Outdated: true}}, env: "NNODES=1 NTASKS=1", problem: "old runs an earlier release"},
+		{text: "#SBATCH -N 2", more: []api.Peer{{Name: "old", Outdated: true}}, env: "NNODES=1 NTASKS=1", problem: "old runs an earlier release"},
 		{text: "#SBATCH -N 2 -n 4\nsrun sh -c 'echo done >> log'", cores: 4, env: "NTASKS=4", problem: "its tasks append to log,"},
 		{text: "#SBATCH -N 2\nsrun sh -c 'date >>log$SLURM_PROCID' >>all", nodes: 2},
 		{text: "#SBATCH -N 2\nsrun sh -c 'date >$HOME/h.$SLURM_PROCID'", problem: "/h.*, and nodes share only"},
@@ -57,7 +56,7 @@ func TestNodes(t *testing.T) {
 		}
 		o := &script.Options{Words: []string{"job.sh"}}
 		o.Spec.Ranks.Nodes = c.flag
-		got, err := Translate(o, nil, func() ([]Node, error) { return slices.Concat(mesh, c.more), nil })
+		got, err := Translate(o, nil, meshOf(slices.Concat(mesh, c.more)...))
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -15,6 +15,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/location"
 	"github.com/meshnode/meshnode/internal/frontend/jobenv"
 	"github.com/meshnode/meshnode/internal/frontend/script"
@@ -64,9 +65,9 @@ func (t *Translation) notef(format string, args ...any) {
 
 // Translate changes the options of a job as its script and the given options of sbatch ask, except for those
 // that are set already. It does nothing unless there are such options or directives, or the script uses
-// Slurm's variables, or runs on several nodes. It calls nodes for the members, and asks for no more than they
+// Slurm's variables, or runs on several nodes. It asks for no more than the members
 // have. The caller must close the result.
-func Translate(o *script.Options, given []Option, nodes func() ([]Node, error)) (*Translation, error) {
+func Translate(o *script.Options, given []Option, members Members) (*Translation, error) {
 	text, err := readText(o)
 	if err != nil {
 		return nil, err
@@ -89,7 +90,7 @@ func Translate(o *script.Options, given []Option, nodes func() ([]Node, error)) 
 	if t.IsSlurm {
 		directives = append(directives, overrides(given)...)
 	}
-	known, err := nodes()
+	known, err := members(api.CandidateQuery{})
 	if err != nil {
 		return nil, err
 	}
@@ -104,10 +105,13 @@ func Translate(o *script.Options, given []Option, nodes func() ([]Node, error)) 
 	for _, line := range late {
 		t.problemf("%s follows a command, so it is ignored, as it is by Slurm", line)
 	}
-	if err := t.place(r, &o.Spec.Require, known); err != nil {
+	if err := t.place(r, &o.Spec.Require, known, members); err != nil {
 		return nil, err
 	}
-	room := t.spread(r, o, known)
+	room, err := t.spread(r, o, known, members)
+	if err != nil {
+		return nil, err
+	}
 	t.reserve(room, o)
 	r = room.each
 	if len(o.Array.Indexes) == 0 {

@@ -8,8 +8,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/frontend/jobenv"
 	"github.com/meshnode/meshnode/internal/frontend/script"
+	"github.com/meshnode/meshnode/internal/job/candidate"
+	"github.com/meshnode/meshnode/protocol"
 )
 
 func TestDirectives(t *testing.T) {
@@ -90,12 +93,21 @@ func TestFileNames(t *testing.T) {
 	}
 }
 
-func members() ([]Node, error) {
-	return []Node{
-		{Name: "big", Slots: 64, Memory: 1 << 40},
-		{Name: "gpu1", Labels: []string{"fast"}, Slots: 8, GPUs: 2, Memory: 1 << 34},
-		{Name: "laptop"},
-	}, nil
+var members = meshOf(worker("big", 64, 0, 1<<40), worker("gpu1", 8, 2, 1<<34, "fast"), api.Peer{Name: "laptop", State: api.Alive})
+
+func worker(name string, slots, gpus int, memory int64, labels ...string) api.Peer {
+	kinds := []protocol.ProgramKind{protocol.Exec}
+	return api.Peer{Name: name, State: api.Alive, Kinds: kinds, Slots: slots, GPUs: make([]api.GPU, gpus), Memory: memory, Labels: labels}
+}
+
+// meshOf answers as a node with these members does.
+func meshOf(peers ...api.Peer) Members {
+	return func(q api.CandidateQuery) (nodes []Node, err error) {
+		for _, member := range candidate.Answer(candidate.FromPeers(peers), q) {
+			nodes = append(nodes, NodeOf(member))
+		}
+		return nodes, nil
+	}
 }
 
 func translate(t *testing.T, text string, o *script.Options, given ...Option) *Translation {

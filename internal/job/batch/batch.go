@@ -24,6 +24,7 @@ import (
 	"github.com/meshnode/meshnode/internal/data/replica"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 	"github.com/meshnode/meshnode/internal/ipld/dag"
+	"github.com/meshnode/meshnode/internal/job/client"
 	"github.com/meshnode/meshnode/internal/job/jobquery"
 	"github.com/meshnode/meshnode/internal/job/leftover"
 	"github.com/meshnode/meshnode/internal/job/submit"
@@ -40,7 +41,7 @@ const parallelQueries = 8
 type Jobs interface {
 	State(ctx context.Context, job protocol.CID) (protocol.JobState, error)
 	Lookup(ctx context.Context, job protocol.CID) (protocol.JobState, error)
-	Refresh(ctx context.Context, s *protocol.JobState) error
+	Track(job protocol.CID) *client.Tracker
 	Runs(ctx context.Context, s protocol.JobState) []protocol.TaskRun
 	StoppedRuns(ctx context.Context, s protocol.JobState) []protocol.TaskRun
 	List(ctx context.Context, q jobquery.Query) (api.JobList, error)

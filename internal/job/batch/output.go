@@ -25,6 +25,10 @@ const (
 // FollowOutput calls each with the live output of a job's scripts, one call at a time, until the job
 // ends.
 func (s *Service) FollowOutput(ctx context.Context, id protocol.CID, each func(api.OutputChunk) error) error {
+	tracker := s.Jobs.Track(id)
+	if err := tracker.Find(ctx); err != nil {
+		return err
+	}
 	j, err := s.open(ctx, id)
 	if err != nil {
 		return err
@@ -42,8 +46,8 @@ func (s *Service) FollowOutput(ctx context.Context, id protocol.CID, each func(a
 			cancel(err)
 		}
 	}
-	for st := j.state; !st.State.Ended(); {
-		for _, worker := range s.Cluster.Witnesses(st.Region, id) {
+	for !tracker.State.State.Ended() {
+		for _, worker := range s.Cluster.Witnesses(j.state.Region, id) {
 			if !polled[worker] {
 				polled[worker] = true
 				pollers.Go(func() { s.pollOutput(ctx, j, worker, deliver) })
@@ -52,7 +56,7 @@ func (s *Service) FollowOutput(ctx context.Context, id protocol.CID, each func(a
 		if !lifetime.Sleep(ctx, idlePoll) {
 			return context.Cause(ctx)
 		}
-		if err := s.Jobs.Refresh(ctx, &st); err != nil {
+		if err := tracker.Refresh(ctx); err != nil {
 			return err
 		}
 	}

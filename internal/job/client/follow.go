@@ -68,9 +68,10 @@ func (c *Client) follow(ctx context.Context, job protocol.CID, stage string, fet
 		askAll = false
 		if time.Since(checked) >= stateEvery {
 			checked, askAll = time.Now(), time.Since(f.progressed) > stateEvery
-			if err := c.Refresh(ctx, &f.state); err != nil {
+			if err := f.tracker.Refresh(ctx); err != nil {
 				return statusOf(f.state), err
 			}
+			f.state = f.tracker.State
 		}
 	}
 	return statusOf(f.state), nil
@@ -79,6 +80,7 @@ func (c *Client) follow(ctx context.Context, job protocol.CID, stage string, fet
 // follower follows one stage of a job.
 type follower struct {
 	*Client
+	tracker    *Tracker
 	state      protocol.JobState
 	stage      int
 	fetch      bool // store the results on this node
@@ -111,10 +113,11 @@ func (f *follower) mayReachMore(now time.Time) bool {
 }
 
 func (c *Client) newFollower(ctx context.Context, job protocol.CID, stage string) (*follower, error) {
-	s, err := c.State(ctx, job)
-	if err != nil {
+	tracker := c.Track(job)
+	if err := tracker.Find(ctx); err != nil {
 		return nil, err
 	}
+	s := tracker.State
 	m, err := c.manifest(ctx, s)
 	if err != nil {
 		return nil, err
@@ -129,7 +132,7 @@ func (c *Client) newFollower(ctx context.Context, job protocol.CID, stage string
 	tasks := m.Stages[index].Tasks
 	return &follower{
 		Client: c, state: s, stage: index, merges: m.Merges(), tasks: tasks, delivered: make([]byte, (tasks+7)/8), remaining: tasks,
-		progressed: time.Now(),
+		tracker: tracker, progressed: time.Now(),
 	}, nil
 }
 

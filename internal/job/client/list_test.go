@@ -61,7 +61,8 @@ func numbered(from, end, step int, state protocol.State, why string) (jobs fakeL
 // startClients starts a member for each set of jobs.
 func startClients(t *testing.T, region func(int) string, locals ...fakeLocal) (clients []*Client, mesh *clustertest.Mesh) {
 	mesh = clustertest.New(t, clustertest.Config{Members: len(locals), Region: region, Setup: func(m *clustertest.Member) {
-		clients = append(clients, New(Config{Cluster: m.Cluster, Local: locals[m.Index], Group: m.Group, Logger: m.Logger}))
+		store, _ := jobtest.Storage(t, m)
+		clients = append(clients, New(Config{Cluster: m.Cluster, Store: store, Local: locals[m.Index], Group: m.Group, Logger: m.Logger}))
 	}})
 	return clients, mesh
 }
@@ -147,12 +148,12 @@ func TestStatusFindsJobOnAnyNode(t *testing.T) {
 				t.Errorf("job %d: got %q, %v; want %q", number, st.State, err, want)
 			}
 		}
-		if _, err := clients[0].Status(t.Context(), jobtest.JobID(3)); !errors.Is(err, api.ErrUnknownJob) || inconclusive(err) {
+		if _, err := clients[0].Status(t.Context(), jobtest.JobID(3)); !errors.Is(err, api.ErrUnknownJob) || IsInconclusive(err) {
 			t.Errorf("an unknown job: got %v", err)
 		}
 		mesh.Net.Hang(1)
 		defer mesh.Net.Resume(1)
-		if _, err := clients[0].Status(t.Context(), jobtest.JobID(1)); !inconclusive(err) {
+		if _, err := clients[0].Status(t.Context(), jobtest.JobID(1)); !IsInconclusive(err) {
 			t.Errorf("a job on a node that hangs: got %v", err)
 		}
 	})

@@ -12,7 +12,6 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/cause"
-	"github.com/meshnode/meshnode/internal/base/lifetime"
 	"github.com/meshnode/meshnode/internal/base/quantity"
 	"github.com/meshnode/meshnode/internal/data/replica"
 	"github.com/meshnode/meshnode/internal/exec/image"
@@ -27,15 +26,6 @@ const (
 	coordinatorsWait = 600 * time.Millisecond
 	// maxRemoteJobs bounds the remote jobs whose region is remembered.
 	maxRemoteJobs = 4096
-
-	// A waiter polls after a tenth of the time that it has waited, within these bounds.
-	minPoll = 20 * time.Millisecond
-	maxPoll = 500 * time.Millisecond
-	// longPollTrips is the minimum length of a long poll, in round trips. The request itself takes
-	// one, during which the job is not watched.
-	longPollTrips = 4
-	// blindFor is how long a waiter tolerates that no responding node knows a job that it has seen.
-	blindFor = 15 * time.Second
 )
 
 // unknownJobError reports that no node that responded knows a job. It wraps api.ErrUnknownJob.
@@ -43,6 +33,7 @@ type unknownJobError struct {
 	job             protocol.CID
 	asked, answered int
 	offline         []string // the names of the members that could not be asked
+	cutOff          bool     // some of the nodes that should know the job are out of reach
 }
 
 // maxNamed bounds the nodes that an error names.
@@ -62,19 +53,22 @@ func (e *unknownJobError) Error() string {
 
 func (e *unknownJobError) Unwrap() error { return api.ErrUnknownJob }
 
-// Is makes the error match cause.ErrNoMemberKnows if every member has answered.
+// Is makes the error match cause.ErrNoMemberKnows if every member has answered, and cause.ErrCutOff in an outage.
 func (e *unknownJobError) Is(target error) bool {
+	if target == cause.ErrCutOff {
+		return e.cutOff
+	}
 	return target == cause.ErrNoMemberKnows && len(e.offline) == 0 && e.answered == e.asked
 }
 
 // MayReturn reports whether err is for an unknown job that a node which is slow or offline may know.
 func MayReturn(err error) bool {
 	var unknown *unknownJobError
-	return errors.As(err, &unknown) && (inconclusive(err) || len(unknown.offline) > 0)
+	return errors.As(err, &unknown) && (IsInconclusive(err) || len(unknown.offline) > 0)
 }
 
-// inconclusive reports whether a job is unknown only because some nodes did not respond.
-func inconclusive(err error) bool {
+// IsInconclusive reports whether a job is unknown only because some nodes did not respond.
+func IsInconclusive(err error) bool {
 	var unknown *unknownJobError
 	return errors.As(err, &unknown) && unknown.answered < unknown.asked
 }
@@ -131,20 +125,13 @@ func removedError(job protocol.CID) error {
 	return fmt.Errorf("%w: %s was removed", api.ErrUnknownJob, job)
 }
 
-// Refresh updates the state of a job that the caller follows. It fails only if the job was removed.
-// If no node answers, it leaves the state as it is, because a later call may succeed.
-func (c *Client) Refresh(ctx context.Context, s *protocol.JobState) error {
-	switch now, err := c.Lookup(ctx, s.Job); {
-	case now.Removal != nil:
-		return removedError(s.Job)
-	case err == nil:
-		*s = now
-	}
-	return nil
-}
-
 // Lookup is like State, but also returns the state of a removed job.
 func (c *Client) Lookup(ctx context.Context, job protocol.CID) (protocol.JobState, error) {
+	return c.lookup(ctx, job, nil)
+}
+
+// lookup is Lookup for a caller that may know the job's coordinators from an earlier state.
+func (c *Client) lookup(ctx context.Context, job protocol.CID, coordinators []peer.ID) (protocol.JobState, error) {
 	if err := replica.CheckCID(job); err != nil {
 		return protocol.JobState{}, err
 	}
@@ -164,7 +151,9 @@ func (c *Client) Lookup(ctx context.Context, job protocol.CID) (protocol.JobStat
 		s = cmp.Or(<-remote, s)
 	}
 	if s == nil {
-		return protocol.JobState{}, cmp.Or[error](ctx.Err(), &unknownJobError{job, len(asked), answered, c.offline()})
+		unknown := &unknownJobError{job: job, asked: len(asked), answered: answered, offline: c.offline()}
+		unknown.cutOff = c.isCutOff(ctx, job, coordinators)
+		return protocol.JobState{}, cmp.Or[error](ctx.Err(), unknown)
 	}
 	return *s, nil
 }
@@ -296,75 +285,4 @@ func statusOf(s protocol.JobState) api.JobStatus {
 		out.Workers = map[peer.ID]int{}
 	}
 	return out
-}
-
-// Wait returns when a job has ended. It calls report, which may be nil, with each change it sees.
-func (c *Client) Wait(ctx context.Context, job protocol.CID, report func(api.JobStatus)) (api.JobStatus, error) {
-	if report == nil {
-		report = func(api.JobStatus) {}
-	}
-	var last api.JobStatus
-	began := time.Now()
-	for seen := began; ; {
-		st, err := c.Status(ctx, job)
-		switch {
-		case err == nil:
-			seen = time.Now()
-		case !last.Job.Defined() && !inconclusive(err), time.Since(seen) > blindFor, ctx.Err() != nil:
-			return last, err
-		default: // the coordinators are gone or very busy, and others will take over
-			st = last
-		}
-		if !st.State.Ended() {
-			if progressed(last, st) {
-				report(st)
-			}
-			last = st
-			if final := c.longPoll(ctx, job, st, min(max(minPoll, time.Since(began)/10), maxPoll)); final != nil {
-				st = statusOf(*final)
-			}
-		}
-		if st.State.Ended() {
-			report(st)
-			return st, nil
-		}
-		if ctx.Err() != nil {
-			return last, ctx.Err()
-		}
-	}
-}
-
-// progressed reports whether a waiter receives the change from one status to another. It gets every
-// status of a job that is uncommitted, is being prepared or has silent runs, so that it can warn if that lasts.
-func progressed(a, b api.JobStatus) bool {
-	if a.Uncommitted || b.Uncommitted || replicasChanged(a.Service, b.Service) {
-		return true
-	}
-	if len(a.Silent)+len(b.Silent) > 0 || len(a.Preparing)+len(b.Preparing) > 0 {
-		return true
-	}
-	countsChanged := a.Done != b.Done || a.Running != b.Running || a.Queued != b.Queued
-	return countsChanged || a.State != b.State || a.Waiting != b.Waiting
-}
-
-// longPoll waits for the delay. It returns early if the first coordinator reports a result that is not
-// in the last status, and with the job's state if that is final.
-func (c *Client) longPoll(ctx context.Context, job protocol.CID, last api.JobStatus, delay time.Duration) *protocol.JobState {
-	deadline := time.Now().Add(delay)
-	if len(last.Stewards) > 0 {
-		first := last.Stewards[0]
-		q := &protocol.JobRef{Job: job, UntilResult: !last.Root.Defined()}
-		q.Patience = min(max(delay, longPollTrips*c.cluster.RoundTrip(first)), maxPoll)
-		switch a, err := rpc.Ask(ctx, c.cluster.Wire, first, protocol.StatusCall, q, q.Patience+cluster.StragglerWait); {
-		case err != nil || a.Status == nil || a.Status.Job != job:
-		case c.rememberIfFinal(*a.Status):
-			return a.Status
-		case a.Status.Voidable || a.Status.State == protocol.StateFinal: // the other coordinators must confirm it
-			deadline = time.Now().Add(minPoll)
-		case q.UntilResult && a.Status.Root.Defined():
-			return nil
-		}
-	}
-	lifetime.Sleep(ctx, time.Until(deadline))
-	return nil
 }

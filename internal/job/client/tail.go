@@ -30,17 +30,18 @@ const (
 // FollowLogs calls each with the stored logs of finished runs, and then with live output until the
 // job ends.
 func (c *Client) FollowLogs(ctx context.Context, job protocol.CID, each func(api.LogPart) error) (api.JobStatus, error) {
-	s, err := c.State(ctx, job)
-	if err != nil {
+	tracker := c.Track(job)
+	if err := tracker.Find(ctx); err != nil {
 		return api.JobStatus{}, err
 	}
+	s := tracker.State
 	m, err := c.manifest(ctx, s)
 	if err != nil {
 		return statusOf(s), err
 	}
 	t := &tail{Client: c, state: s, m: m, each: each, sources: map[peer.ID]*tailSource{}, live: map[taskOn]int{}, stored: map[taskOn]int{}}
 	if !s.State.Ended() {
-		err = t.follow(ctx)
+		err = t.follow(ctx, tracker)
 	}
 	if err == nil {
 		err = t.deliverStored(ctx) // the runs that were missed
@@ -106,7 +107,7 @@ type tailSource struct {
 }
 
 // follow delivers output until the job has ended.
-func (t *tail) follow(ctx context.Context) error {
+func (t *tail) follow(ctx context.Context, tracker *Tracker) error {
 	parts, more := t.poll(ctx)
 	if err := t.deliverStored(ctx); err != nil { // the runs that ended earlier
 		return err
@@ -125,9 +126,10 @@ func (t *tail) follow(ctx context.Context) error {
 		}
 		if time.Since(checked) >= stateEvery {
 			checked = time.Now()
-			if err := t.Refresh(ctx, &t.state); err != nil {
+			if err := tracker.Refresh(ctx); err != nil {
 				return err
 			}
+			t.state = tracker.State
 		}
 	}
 }

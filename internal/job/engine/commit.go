@@ -53,7 +53,7 @@ func (e *Engine) Runnable(ctx context.Context, m *protocol.Manifest) error {
 
 func (cm *committer) runnable(ctx context.Context, m *protocol.Manifest) error {
 	return runnable.Check(ctx, cm.Cluster, m, func(needs protocol.Needs) bool {
-		return len(cm.requestLoans(ctx, protocol.Lend{Needs: needs, Slots: 1})) > 0
+		return len(cm.requestLoans(ctx, protocol.Lend{Needs: needs, Slots: 1, Busy: true})) > 0
 	})
 }
 

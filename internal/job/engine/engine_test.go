@@ -10,6 +10,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/job/candidate"
 	"github.com/meshnode/meshnode/internal/job/executor"
 	"github.com/meshnode/meshnode/internal/job/jobtest"
 	"github.com/meshnode/meshnode/internal/job/ledger"
@@ -217,7 +218,7 @@ func TestLendOffersOnlyWhatIsNeeded(t *testing.T) {
 	for i := range 2 * protocol.MaxLent {
 		many = append(many, scheduler.Node{ID: peer.ID(fmt.Sprint(i)), Slots: 1, Has: protocol.Needs{Cores: 1}})
 	}
-	if got := lendable(many, &protocol.Lend{Slots: protocol.MaxTasks}); len(got) != protocol.MaxLent {
+	if got := candidate.Lendable(many, &protocol.Lend{Slots: protocol.MaxTasks}); len(got) != protocol.MaxLent {
 		t.Errorf("lent %d of many nodes, want %d", len(got), protocol.MaxLent)
 	}
 }

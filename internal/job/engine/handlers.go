@@ -94,6 +94,7 @@ func (e *Engine) explain(ctx context.Context, _ peer.ID, q *protocol.Explain) (*
 		if q.Task == nil || ledger.HasTask(j.plan.Manifest, *q.Task) {
 			a.Story = j.coordinator.Story(q.Task, q.From)
 			a.Now = new(j.coordinator.Now(now, q.Task))
+			a.Stall = j.coordinator.Stall()
 		}
 	})
 	return a, nil

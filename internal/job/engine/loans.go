@@ -3,11 +3,13 @@ package engine
 import (
 	"cmp"
 	"context"
+	"slices"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/internal/base/sorting"
+	"github.com/meshnode/meshnode/internal/job/candidate"
 	"github.com/meshnode/meshnode/internal/net/cluster"
 	"github.com/meshnode/meshnode/internal/net/mesh/region"
 	"github.com/meshnode/meshnode/internal/net/rpc"
@@ -100,6 +102,8 @@ func (s *loans) borrow(now time.Time) {
 	if s.asking = q.Slots > 0; !s.asking {
 		return
 	}
+	isCapable := func(n scheduler.Node) bool { return n.Can(q.Needs) == "" && !n.Paused }
+	q.Busy = !slices.ContainsFunc(l.Cluster.Nodes(), isCapable) // the tasks have no queue to wait in here
 	l.background(func(ctx context.Context) func(time.Time) {
 		lent := l.requestLoans(ctx, q)
 		return func(now time.Time) { s.accept(now, lent) }
@@ -140,7 +144,7 @@ func (d *deps) requestLoans(ctx context.Context, q protocol.Lend) []protocol.Len
 			lent := scheduler.Node{ID: w.Peer, Has: w.Has} // an earlier release ignores some needs
 			if d.Cluster.RegionOf(w.Peer) == r.Name && lent.Can(q.Needs) == "" {
 				d.Cluster.SetCapabilities(w.Peer, w.Boot, w.Has)
-				q.Slots -= max(1, w.Slots-w.Load)
+				q.Slots -= max(0, w.Slots-w.Load) // the next region may have room
 				out = append(out, w)
 			}
 		}
@@ -150,31 +154,10 @@ func (d *deps) requestLoans(ctx context.Context, q protocol.Lend) []protocol.Len
 
 // lend answers another region's request for workers.
 func (e *Engine) lend(ctx context.Context, _ peer.ID, q *protocol.Lend) (*protocol.LendAnswer, error) {
-	lent := lendable(e.Cluster.Nodes(), q)
+	lent := candidate.Lendable(e.Cluster.Nodes(), q)
 	if len(lent) == 0 { // an idle region may not know its members' capabilities yet
 		e.Cluster.Discover(ctx)
-		lent = lendable(e.Cluster.Nodes(), q)
+		lent = candidate.Lendable(e.Cluster.Nodes(), q)
 	}
 	return &protocol.LendAnswer{Lent: lent}, nil
-}
-
-// lendable returns enough capable nodes for a request, those with the most free slots first.
-func lendable(nodes []scheduler.Node, q *protocol.Lend) []protocol.Lent {
-	var out []protocol.Lent
-	for _, n := range nodes {
-		if n.Load < n.Slots && n.Can(q.Needs) == "" {
-			out = append(out, protocol.Lent{Peer: n.ID, Boot: n.Boot, Slots: n.Slots, Load: n.Load, Has: n.Has})
-		}
-	}
-	sorting.By(out, func(a, b protocol.Lent) int {
-		return cmp.Or(cmp.Compare(b.Slots-b.Load, a.Slots-a.Load), cmp.Compare(a.Peer, b.Peer))
-	})
-	slots := q.Slots
-	for i, w := range out {
-		if slots <= 0 || i == protocol.MaxLent {
-			return out[:i]
-		}
-		slots -= w.Slots - w.Load
-	}
-	return out
 }

@@ -59,3 +59,12 @@ func UnassignedTasks(j api.JobStatus) int {
 	}
 	return max(0, unfinished-j.Running-j.Queued)
 }
+
+// WaitsForNode reports whether it is up to the nodes that a job's next task does not start.
+func WaitsForNode(j api.JobStatus) bool {
+	if j.State.Ended() {
+		return false
+	}
+	isAboutNodes := j.Cause == "" || j.Cause == protocol.CauseNoNode || j.Cause == protocol.CauseOther
+	return j.Place > 0 || j.Waiting != "" && isAboutNodes && !WaitsAsPlanned(j.Cause, j.Waiting)
+}

@@ -6,6 +6,7 @@
 package submit
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -18,6 +19,7 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/lifetime"
+	"github.com/meshnode/meshnode/internal/base/quantity"
 	"github.com/meshnode/meshnode/internal/data/content"
 	"github.com/meshnode/meshnode/internal/data/replica"
 	"github.com/meshnode/meshnode/internal/exec/secret"
@@ -126,6 +128,9 @@ func (s *Service) deliver(ctx context.Context, m *protocol.Manifest, doc []byte)
 // rank order to commit the job. If one is slow it also asks the next: a second commit is harmless.
 // Relays are workers that have fetched the inputs.
 func commit(ctx context.Context, c *cluster.Cluster, replicas *replica.Service, m *protocol.Manifest, doc []byte, relays ...peer.ID) error {
+	if len(c.Storing()) == 0 {
+		return errNoCoordinator(c)
+	}
 	key := ""
 	inline, small := replicas.Inline(ctx, m.Bundle())
 	if !small {
@@ -156,7 +161,29 @@ func commit(ctx context.Context, c *cluster.Cluster, replicas *replica.Service, 
 	case ctx.Err() != nil:
 		return context.Cause(ctx)
 	}
+	if h.Why() == "" { // none was left to ask
+		return errNoCoordinator(c)
+	}
 	return fmt.Errorf("no steward accepted the job: %s", h.Why())
+}
+
+// maxNamed bounds the nodes that an error names.
+const maxNamed = 5
+
+// errNoCoordinator reports that no live member can coordinate a job.
+func errNoCoordinator(c *cluster.Cluster) error {
+	var offline []string
+	for _, m := range c.NotAlive() {
+		if c.HasRole(m.ID, protocol.RoleStore) {
+			offline = append(offline, cmp.Or(m.Name, m.ID.String()))
+		}
+	}
+	if len(offline) == 0 {
+		return errors.New("no online node can coordinate the job; start a node that has the role store and is not drained, and try again")
+	}
+	slices.Sort(offline)
+	return fmt.Errorf("the nodes that can coordinate the job are offline (%s); start one or check this node's network, and try again",
+		quantity.JoinUpTo(offline, ", ", maxNamed))
 }
 
 // isIsolated reports whether this node has lost all other storing nodes, or as a portable one all stationary ones.

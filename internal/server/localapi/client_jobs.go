@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/job/candidate"
 	"github.com/meshnode/meshnode/internal/job/jobquery"
 	"github.com/meshnode/meshnode/internal/server/localapi/route"
 	"github.com/meshnode/meshnode/protocol"
@@ -138,6 +139,21 @@ func (c *Client) FindJobs(ctx context.Context, query api.JobQuery) (api.JobList,
 	}
 	q.Apply(&list)
 	return list, err
+}
+
+// Candidates says for each member whether it can run a command. For a node of an earlier release, it applies the
+// node's function itself to the list of peers.
+func (c *Client) Candidates(ctx context.Context, q api.CandidateQuery) (api.Candidates, error) {
+	query, err := json.Marshal(q)
+	if err != nil {
+		return api.Candidates{}, err
+	}
+	answer, err := route.Candidates.Call(ctx, c, route.Query{JSON: string(query)})
+	if !errors.Is(err, route.ErrOldNode) {
+		return answer, err
+	}
+	peers, silent, err := c.AllPeers(ctx)
+	return api.Candidates{Members: candidate.Answer(candidate.FromPeers(peers), q), Silent: silent}, err
 }
 
 // JobStatus returns the status of a job.

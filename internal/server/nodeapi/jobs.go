@@ -1,7 +1,9 @@
 package nodeapi
 
 import (
+	"cmp"
 	"context"
+	"encoding/json"
 	"fmt"
 	"io"
 	"net/http"
@@ -71,6 +73,14 @@ func handleJobs(mux *http.ServeMux, n *node.Node) {
 		return route.None{}, err
 	})
 	route.ChangedOutcomes.Handle(mux, n.ChangedOutcomes)
+	route.JobCandidates.Handle(mux, n.JobCandidates)
+	route.Candidates.Handle(mux, func(ctx context.Context, q route.Query) (api.Candidates, error) {
+		var query api.CandidateQuery
+		if err := json.Unmarshal([]byte(cmp.Or(q.JSON, "{}")), &query); err != nil {
+			return api.Candidates{}, fmt.Errorf("%w: decoding the query: %w", api.ErrInput, err)
+		}
+		return n.Candidates(ctx, query)
+	})
 	route.Counters.Handle(mux, n.Counters)
 	route.Failures.Handle(mux, n.Failures)
 	route.JobUsage.Handle(mux, func(ctx context.Context, job protocol.CID) (api.JobUsage, error) { return n.JobUsage(ctx, job), nil })

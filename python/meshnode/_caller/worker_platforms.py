@@ -1,12 +1,14 @@
-"""Finds the workers that could take a job, and what their machines can run.
+"""Asks the local node which workers could take a job, and finds what their machines can run.
 
 Nodes say that in their labels; see Labels in the Go package internal/exec/envsetup.
 """
 
 from __future__ import annotations
 
+import json
 import re
 import time
+import urllib.parse
 from collections.abc import Mapping
 from typing import Any, NamedTuple
 
@@ -14,6 +16,7 @@ from .._client import api, connection
 from .._packages import wheel_tags
 from .._packages.interpreters import VERSION
 from .._packages.wheel_tags import Platform
+from ..errors import MeshError
 
 _LIBC, _PYTHONS, _IMAGES = "meshnode/libc", "meshnode/pythons", "meshnode/images"
 
@@ -21,6 +24,9 @@ _LIBC, _PYTHONS, _IMAGES = "meshnode/libc", "meshnode/pythons", "meshnode/images
 _MACHINES = {"amd64": "x86_64", "arm64": "aarch64", "386": "i686", "arm": "armv7l"}
 # Assumed for an image and for a node of an earlier release. Most wheels need no more.
 _USUAL = {"linux": "glibc-2.28", "darwin": "macOS-14.0"}
+
+# The values of protocol.Obstacle with which a member may run a job, now or later.
+_POSSIBLE = frozenset(("", "busy", "offline", "unknown"))
 
 # Seconds for which a member that has just started may take to say what it offers, and between two checks.
 _REPORT_WAIT, _REPORT_POLL = 3, 0.1
@@ -45,57 +51,54 @@ class Worker(NamedTuple):
 def capable(require: Mapping[str, Any]) -> list[Worker]:
     """Returns the workers that may meet the JSON object of a protocol.Require, including those that are offline."""
     deadline = time.monotonic() + _REPORT_WAIT
-    while peers := connection.ask(api.directory(), "/v1/peers"):
-        workers = among(peers, require)
+    while answer := _ask(require, own_region=True):
+        members = answer["members"]
+        workers = among(members, require)
         if any(worker.ready and worker.is_like_this_machine() for worker in workers):
             return workers
-        starting = any(peer["state"] == "alive" and peer["slots"] and not peer["kinds"] for peer in peers)
+        starting = any(member["obstacle"] == "unknown" and member["peer"]["state"] == "alive" for member in members)
         if not starting or time.monotonic() > deadline:
             return _in_all_regions(require) or workers
         time.sleep(_REPORT_POLL)
-    return []  # each worker then decides for itself
+    return _on_old_node(require)
+
+
+def _ask(require: Mapping[str, Any], own_region: bool) -> Any:
+    """Returns the node's api.Candidates, or None."""
+    query = json.dumps({"require": dict(require), "own_region": own_region})
+    return connection.ask(api.directory(), "/v1/candidates?" + urllib.parse.urlencode({"query": query}))
 
 
 def _in_all_regions(require: Mapping[str, Any]) -> list[Worker]:
     """A region that does not answer counts as an offline worker like this machine."""
-    answer = connection.ask(api.directory(), "/v1/regions/peers")
+    answer = _ask(require, own_region=False)
     if not answer:
         return []
     here = wheel_tags.current()
-    silent = [Worker(name, (), here, lacks_python=False, slots=0, ready=False) for name in answer["silent"] or ()]
-    return [*among(answer["peers"], require), *silent]
+    silent = [Worker(name, (), here, lacks_python=False, slots=0, ready=False) for name in answer["silent"]]
+    return [*among(answer["members"], require), *silent]
 
 
-def among(peers: list[dict[str, Any]], require: Mapping[str, Any]) -> list[Worker]:
-    """Is like capable for a list of api.Peer."""
+def _on_old_node(require: Mapping[str, Any]) -> list[Worker]:
+    """Returns all workers, which is as good as the node's answer unless a requirement chooses between platforms.
+
+    Without a node that lists them, it returns none, and each worker decides for itself.
+    """
+    answer = connection.ask(api.directory(), "/v1/regions/peers") or {"peers": []}
+    members = [{"peer": peer, "obstacle": ""} for peer in answer["peers"] if "exec" in (peer["kinds"] or ())]
+    workers = among(members, require)
+    if any(require.values()) and len({worker.labels for worker in workers if worker.labels}) > 1:
+        raise MeshError(
+            "the node runs an older release, which cannot say which of the workers' platforms meet the job's "
+            "requirements: update and restart it"
+        )
+    return workers
+
+
+def among(members: list[dict[str, Any]], require: Mapping[str, Any]) -> list[Worker]:
+    """Is like capable for a list of api.PeerCandidate."""
     in_image = _IMAGES in (require.get("labels") or ())
-    return sorted(_describe(peer, in_image) for peer in peers if _meets(peer, require))
-
-
-def _meets(peer: Mapping[str, Any], require: Mapping[str, Any]) -> bool:
-    """Whatever is unknown of a member counts as met. A restarted node knows no kinds or memory of offline ones."""
-    reported = peer["kinds"] or peer["self"]
-    if reported and "exec" not in (peer["kinds"] or ()):
-        return False
-    if require.get("nodes") and {peer["name"], peer["id"]}.isdisjoint(require["nodes"]):
-        return False
-    if not reported and not peer.get("platform"):
-        return True
-    labels = {label for field in ("labels", "platform", "capabilities") for label in peer.get(field) or ()}
-    if not labels.issuperset(require.get("labels") or ()):
-        return False
-    if require.get("network") and peer.get("sandbox") and not peer.get("sandbox_network"):
-        return False
-    totals = {resource["name"]: resource["total"] for resource in peer.get("resources") or ()}
-    if any(totals.get(amount["name"], 0) < amount["n"] for amount in require.get("resources") or ()):
-        return False
-    gpu_memory = require.get("gpu_memory", 0)
-    gpus = [gpu for gpu in peer.get("gpus") or () if gpu["memory"] >= gpu_memory]
-    if len(gpus) * 1000 < require.get("milli_gpus", 0) or (gpu_memory and not gpus):
-        return False
-    if not reported:
-        return True
-    return bool(peer["slots"] >= require.get("cores", 0) and peer["memory"] >= require.get("memory", 0))
+    return sorted(_describe(member["peer"], in_image) for member in members if member["obstacle"] in _POSSIBLE)
 
 
 def _describe(peer: Mapping[str, Any], in_image: bool) -> Worker:

@@ -39,6 +39,9 @@ NO_LIMIT = 1 << 60
 # The code of a NodeError if the node lacks the route, because it runs an earlier release.
 NO_ROUTE = "no_route"
 
+# The cause of a NodeError if the nodes that know a job are out of reach. The node's waits outlast that.
+CUT_OFF = "cut_off"
+
 T = TypeVar("T")
 
 # Called regularly while the node is silent. It may raise to abandon the request.
@@ -49,11 +52,12 @@ _chosen: contextvars.ContextVar[str | None] = contextvars.ContextVar("node", def
 
 
 class NodeError(MeshError):
-    """The node refused a request. code is the API's error code."""
+    """The node refused a request. code is the API's error code, which cause may refine."""
 
-    def __init__(self, text: str, code: str = "") -> None:
+    def __init__(self, text: str, code: str = "", cause: str = "") -> None:
         super().__init__(text)
         self.code = code
+        self.cause = cause
 
 
 @contextlib.contextmanager
@@ -354,7 +358,7 @@ def _probe(alive: float, warn: bool) -> tuple[float, float]:
 
 def _error(details: dict[str, Any]) -> MeshError:
     code = details.get("code", "")
-    return _gone() if code == "stopping" else NodeError(format_error(details), code)
+    return _gone() if code == "stopping" else NodeError(format_error(details), code, details.get("cause", ""))
 
 
 def _gone() -> NotRunningError:

@@ -54,6 +54,15 @@ class Attempt:
         status.update({key: api.with_names(status[key]) for key in ("error", "waiting")})
         return status
 
+    def status_while_waiting(self, idle: api.Idle) -> dict[str, Any]:
+        """Is like status, but during an outage returns only that the job is pending, and why."""
+        try:
+            return self.status(idle)
+        except api.NodeError as e:
+            if e.cause != api.CUT_OFF:
+                raise
+        return {"state": "pending", "waiting": "this node is cut off from the nodes that know the job"}
+
     def collect(self, files: Receiver, idle: api.Idle) -> Iterator[list[int]]:
         """Yields each item once, in batches, when it has an outcome. Several of these generators can be active."""
         position = 0
@@ -64,7 +73,7 @@ class Attempt:
 
     def _fetch(self, files: Receiver, idle: api.Idle) -> Iterator[None]:
         """Records outcomes until all items have one, and yields after each step."""
-        status = self.status(idle) if self._missing() else {}
+        status = self.status_while_waiting(idle) if self._missing() else {}
         if self._missing() and status["state"] != "final":
             for message in api.stream(f"/v1/jobs/{self.id}/done", idle=idle):
                 done = message.get("report")

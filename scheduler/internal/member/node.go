@@ -132,6 +132,9 @@ func (n *Node) obstacle(needs protocol.Needs) (protocol.Lack, string) {
 			case protocol.LabelAccess:
 				return protocol.LackOther, "it does not allow access to its tasks " + n.remedy("start it without --no-access, or see its log")
 			case protocol.LabelImages:
+				if n.hasOtherPlatformThanImages() {
+					return protocol.LackOther, "it cannot run images (they need Linux on amd64 or arm64)"
+				}
 				return protocol.LackOther, "it cannot run images " + n.remedy("its system does not allow them; meshnode doctor there says why")
 			}
 			if strings.HasPrefix(l, "os=") || strings.HasPrefix(l, "arch=") {
@@ -153,6 +156,14 @@ func (n *Node) obstacle(needs protocol.Needs) (protocol.Lack, string) {
 func (n *Node) hasNoNetworkForRanks() bool {
 	lacksPrivate := slices.Contains(n.Has.Labels, protocol.LabelRanks) && !slices.Contains(n.Has.Labels, protocol.LabelRankNetwork)
 	return lacksPrivate && n.Has.Sandbox && !n.Has.Network
+}
+
+// hasOtherPlatformThanImages reports whether the node is known to be of a platform that has no images.
+func (n *Node) hasOtherPlatformThanImages() bool {
+	has := func(label string) bool { return slices.Contains(n.Has.Labels, label) }
+	isKnown := slices.ContainsFunc(n.Has.Labels, func(l string) bool { return strings.HasPrefix(l, "arch=") })
+	isSupported := has("os=linux") && (has("arch=amd64") || has("arch=arm64"))
+	return isKnown && !isSupported
 }
 
 // remedy returns the advice for a feature that depends on the node's system. Every release with LabelSchedules

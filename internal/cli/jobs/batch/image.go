@@ -28,7 +28,7 @@ func checkNoImage(ctx context.Context, c *localapi.Client, job protocol.CID) err
 		return err
 	}
 	peers, err := c.Peers(ctx)
-	if slices.ContainsFunc(peers, func(p api.Peer) bool { return p.Self && sbatch.NodeOf(p).Outdated }) {
+	if slices.ContainsFunc(peers, func(p api.Peer) bool { return p.Self && sbatch.IsOutdated(p) }) {
 		return fmt.Errorf("%w, and cannot provide the job's image", route.ErrOldNode)
 	}
 	return err

@@ -14,16 +14,15 @@ import (
 	"github.com/meshnode/meshnode/internal/base/lifetime"
 	"github.com/meshnode/meshnode/internal/base/sorting"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
-	"github.com/meshnode/meshnode/internal/cli/jobs/pull"
 	"github.com/meshnode/meshnode/internal/cli/node/config"
 	"github.com/meshnode/meshnode/internal/cli/ui/notice"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/internal/frontend/native"
 	"github.com/meshnode/meshnode/internal/frontend/parallel/plan"
 	"github.com/meshnode/meshnode/internal/frontend/pipeline"
+	"github.com/meshnode/meshnode/internal/job/candidate"
 	"github.com/meshnode/meshnode/internal/server/localapi"
 	"github.com/meshnode/meshnode/protocol"
-	"github.com/meshnode/meshnode/scheduler"
 )
 
 const (
@@ -174,7 +173,8 @@ func (s *selection) problem(p api.Peer) string {
 	case len(p.Kinds) > 0 && !slices.Contains(p.Kinds, protocol.Exec):
 		return "does not allow commands; start it with --sandbox or --allow-exec"
 	case len(p.Kinds) > 0 && s.needsImages && !slices.Contains(p.Capabilities, protocol.LabelImages):
-		return pull.WhyNoImages(p)
+		n := candidate.NodeOf(p)
+		return "does not suit: " + n.Assess(protocol.Needs{Labels: []string{protocol.LabelImages}}).Reason
 	case p.Draining || p.Paused:
 		return "is paused or drained"
 	}
@@ -255,14 +255,7 @@ func (s *selection) watch(ctx context.Context, listPeers func(context.Context) (
 
 // commandsAtOnce returns how many commands with a requirement an idle member can run at once.
 func commandsAtOnce(p api.Peer, r protocol.Require) int {
-	n := scheduler.Node{ID: p.ID, Slots: p.Slots}
-	n.Has = protocol.Needs{Name: p.Name, Kinds: p.Kinds, Cores: p.Slots, Memory: p.Memory, Labels: slices.Concat(p.Labels, p.Platform, p.Capabilities)}
-	for _, g := range p.GPUs {
-		n.Has.GPUs = append(n.Has.GPUs, protocol.GPU{ID: g.ID, Memory: g.Memory})
-	}
-	for _, a := range p.Resources {
-		n.Has.Resources = append(n.Has.Resources, protocol.Amount{Name: a.Name, N: a.Total})
-	}
+	n := candidate.NodeOf(p)
 	needs := r.Needs()
 	needs.Kinds = []protocol.ProgramKind{protocol.Exec}
 	if p.State != api.Alive || n.Can(needs) != "" {

@@ -22,8 +22,12 @@ func (r *runner) watch(ctx context.Context, job protocol.CID) (stop func()) {
 	return lifetime.Start(ctx, func(ctx context.Context) {
 		began, noted := time.Now(), ""
 		preparations := progress.Preparations{Names: r.names}
+		var outage progress.Outage
 		for delay := time.Duration(0); lifetime.Sleep(ctx, delay); {
 			st, err := r.client.JobStatus(ctx, job)
+			if note := outage.Observe(st, err); note != "" {
+				fmt.Fprintln(r.errout, "meshnode: "+note)
+			}
 			if note := r.safety.Observe(st); note != "" {
 				fmt.Fprintln(r.errout, note)
 			}

@@ -99,11 +99,15 @@ func NoteWaiting(ctx context.Context, c *localapi.Client, job protocol.CID, note
 func Watch(ctx context.Context, c *localapi.Client, job protocol.CID, note Note, observe func(api.JobStatus)) {
 	silences := progress.Silences{Runs: func() ([]api.JobRun, error) { return c.Runs(ctx, job) }}
 	var seen, noted string
+	var cutOff progress.Outage
 	began := time.Now()
 	looked := began
 	for delay := progress.QuickPoll; lifetime.Sleep(ctx, delay); {
 		st, err := c.JobStatus(ctx, job)
 		delay = progress.NextPoll(st, time.Since(began), waitingPoll)
+		if text := cutOff.Observe(st, err); text != "" {
+			note(text)
+		}
 		if err != nil {
 			continue
 		}
@@ -125,6 +129,16 @@ func Watch(ctx context.Context, c *localapi.Client, job protocol.CID, note Note,
 			notePending(st, render.FetchNames(ctx, c), note)
 		}
 		seen = st.Waiting
+	}
+}
+
+// NoteOutages says only when the node is cut off from a job, and when that is over, until ctx is done.
+func NoteOutages(ctx context.Context, c *localapi.Client, job protocol.CID, note Note) {
+	var cutOff progress.Outage
+	for lifetime.Sleep(ctx, waitingPoll) {
+		if text := cutOff.Observe(c.JobStatus(ctx, job)); text != "" {
+			note(text)
+		}
 	}
 }
 

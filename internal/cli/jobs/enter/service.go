@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/base/lifetime"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/server/localapi"
@@ -58,6 +59,7 @@ func findScript(ctx context.Context, c *localapi.Client, ref api.TaskRef, select
 	for {
 		st, err := c.JobStatus(ctx, job)
 		switch {
+		case errors.Is(err, cause.ErrCutOff): // NoteWaiting says so
 		case err != nil:
 			return task, explain(ctx, err)
 		case st.State.Ended() || st.Service == nil:

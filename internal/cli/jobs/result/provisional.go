@@ -8,6 +8,7 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
+	"github.com/meshnode/meshnode/internal/cli/ui/progress"
 	"github.com/meshnode/meshnode/internal/server/localapi"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -68,7 +69,12 @@ func (o Output) fetchOrAwait(ctx context.Context, c *localapi.Client, st api.Job
 	awaitFinal := func() (api.JobStatus, error) {
 		fmt.Fprintln(stderr, RecomputingNote)
 		awaited = true
-		final, err := c.Wait(ctx, st.Job, nil)
+		var outage progress.Outage
+		final, err := c.Wait(ctx, st.Job, func(now api.JobStatus) {
+			if note := outage.Observe(now, nil); note != "" {
+				fmt.Fprintln(stderr, "meshnode: "+note)
+			}
+		})
 		if err == nil && final.State != protocol.StateFinal {
 			err = fmt.Errorf("%w: %s", api.ErrJobFailed, final.Error)
 		}

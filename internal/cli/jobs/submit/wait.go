@@ -35,6 +35,10 @@ func wait(ctx context.Context, c *localapi.Client, job protocol.CID, provisional
 	defer enough()
 	var withResult *api.JobStatus
 	st, err := c.Wait(waiting, job, func(st api.JobStatus) {
+		if st.Cause == protocol.CauseCutOff { // the rest of the status is old
+			show.Job(st)
+			return
+		}
 		if safety != nil {
 			show.Note(safety.Observe(st))
 		}

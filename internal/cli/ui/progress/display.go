@@ -27,7 +27,8 @@ type Display struct {
 	screen screen
 	meter  meter
 	now    func() time.Time
-	away   string       // the last reason that noteAway printed
+	away   string // the last reason that noteAway printed
+	outage Outage
 	Names  render.Names // used to replace peer IDs in a job's messages
 
 	mu        sync.Mutex // lets Steps and Preparing run concurrently
@@ -70,6 +71,12 @@ func (d *Display) Bytes(done, total int64) {
 
 // Job shows a job's progress.
 func (d *Display) Job(st api.JobStatus) {
+	if note := d.outage.Observe(st, nil); note != "" {
+		d.Note("meshnode: " + note)
+	}
+	if st.Cause == protocol.CauseCutOff { // there is no progress to show
+		return
+	}
 	now := d.now()
 	d.meter.add(sample{now, st.BytesDone, st.Done})
 	reason, remedy := render.Waiting(st, d.Names)

@@ -1,12 +1,14 @@
 package render
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/base/quantity"
 	"github.com/meshnode/meshnode/internal/job/overview"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -76,4 +78,26 @@ func BriefSilence(st api.JobStatus, names Names) string {
 		text += "; repeats at " + first.RepeatAt.Local().Format(time.TimeOnly)
 	}
 	return text
+}
+
+// maxSameReason bounds the nodes that are named for one reason.
+const maxSameReason = 8
+
+// Candidates returns a row for each reason that members do not run a job, with the names of those members.
+func Candidates(all []protocol.Candidate, names Names) (rows Facts) {
+	var reasons []protocol.Candidate
+	nodes := map[protocol.Candidate][]string{}
+	for _, c := range all {
+		reason := protocol.Candidate{Obstacle: c.Obstacle, Reason: c.Reason}
+		if nodes[reason] == nil {
+			reasons = append(reasons, reason)
+		}
+		nodes[reason] = append(nodes[reason], names.Short(c.Node))
+	}
+	for _, r := range reasons {
+		label := "node " + Printable(cmp.Or(string(r.Obstacle), "free"))
+		why := Printable(names.Replace(cmp.Or(r.Reason, "it can run the job")))
+		rows.Add(label, quantity.JoinUpTo(nodes[r], ", ", maxSameReason)+": "+why)
+	}
+	return rows
 }

@@ -61,7 +61,7 @@ func (s *search) await(ctx context.Context) (api.RunningTask, error) {
 func (s *search) poll(ctx context.Context) (none api.RunningTask, err error) {
 	st, err := s.Jobs.Status(ctx, s.job)
 	switch {
-	case client.MayReturn(err) && s.isKnown(ctx): // this node may be the one that is offline
+	case errors.Is(err, cause.ErrCutOff), client.IsInconclusive(err) && s.isKnown(ctx):
 		return none, access.ErrNotRunning
 	case err != nil:
 		return none, err

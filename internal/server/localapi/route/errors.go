@@ -82,6 +82,7 @@ var errorCauses = []errorKind{
 	{code: "bad_module", sentinel: cause.ErrBadModule},
 	{code: "folder_cid", sentinel: cause.ErrDirectoryCID},
 	{code: "drain_interrupted", sentinel: cause.ErrDrainInterrupted},
+	{code: "cut_off", sentinel: cause.ErrCutOff},
 	{code: "nowhere_to_drain", sentinel: api.ErrNowhere},
 	{code: "no_space", sentinel: syscall.ENOSPC},
 	{code: "permission", sentinel: fs.ErrPermission},

@@ -52,6 +52,12 @@ var (
 	Runs = feed[protocol.CID, api.JobRun, None]("GET /v1/jobs/{cid}/runs")
 	// ChangedOutcomes returns the job's [`changed_outcomes`](json.md#job), which its status leaves out.
 	ChangedOutcomes = call[protocol.CID, []api.ChangedOutcome]("GET /v1/jobs/{cid}/changed-outcomes")
+	// JobCandidates returns the job's [`candidates`](json.md#job), which its status leaves out.
+	JobCandidates = call[protocol.CID, []protocol.Candidate]("GET /v1/jobs/{cid}/candidates")
+	// Candidates says [which members can run](resources.md#who-can-run-a-job) a command. `?query=` is an
+	// [`api.CandidateQuery`](../../api/candidates.go) in JSON. It returns `{"members", "silent"}`, with
+	// `{"peer", "obstacle", "reason"}` for each member.
+	Candidates = call[Query, api.Candidates]("GET /v1/candidates", quick)
 	// Counters returns the job's counters.
 	Counters = call[protocol.CID, []api.Counter]("GET /v1/jobs/{cid}/counters")
 	// Failures returns the job's first [failed commands](json.md#activity).
@@ -120,6 +126,10 @@ type (
 	JobName struct {
 		Job string `url:"job"`
 		Use string `url:"use"`
+	}
+	// Query holds the JSON of a question.
+	Query struct {
+		JSON string `url:"query"`
 	}
 	// Stage names a stage of a job.
 	Stage struct {
