@@ -9,6 +9,7 @@ import (
 
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/scheduler/internal/lists"
+	"github.com/meshnode/meshnode/scheduler/internal/member"
 	"github.com/meshnode/meshnode/scheduler/internal/worker"
 )
 
@@ -190,7 +191,7 @@ func (p *spreader) whyNoRoom() wait {
 		if slices.Contains(p.portTaken, n.ID) {
 			return portTakenReason
 		}
-		return cmp.Or(a.backoffs.refused[n.ID], a.tickets.reason(n.ID))
+		return cmp.Or(a.whyDeclined(n.ID), member.FullReason)
 	}
 	return wait{Reasons(capable, reason), protocol.CauseOther}
 }

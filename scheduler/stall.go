@@ -26,21 +26,31 @@ func (s *Steward) Stall() *protocol.Stall {
 	stall := &protocol.Stall{Stage: next[0].Stage}
 	needs, held := NeedsOf(s.plan.Manifest, stall.Stage), s.claims.perNode()
 	for _, n := range s.cluster.live {
-		if n.Can(needs) != "" || n.Paused || len(stall.Declined) == protocol.MaxDeclined {
-			continue
-		}
-		obstacle, reason := protocol.ObstacleUnable, s.whyExcluded(&n, next[0])
-		if reason == "" {
-			obstacle, reason = protocol.ObstacleBusy, s.placer.whyDeclined(n.ID)
-		}
-		if reason == "" && held[n.ID] > 0 {
-			reason = "it already holds a task of this job"
-		}
-		if reason != "" {
-			stall.Declined = append(stall.Declined, protocol.Candidate{Node: n.ID, Obstacle: obstacle, Reason: protocol.Cut(reason, protocol.MaxName)})
+		if c := s.declined(&n, needs, next[0], held[n.ID]); c.Reason != "" && len(stall.Declined) < protocol.MaxDeclined {
+			c.Reason = protocol.Cut(c.Reason, protocol.MaxName)
+			stall.Declined = append(stall.Declined, c)
 		}
 	}
 	return stall
+}
+
+// declined returns what the coordinator alone knows about why a node does not run the next task. Held counts the
+// node's claims. The result has no reason if the coordinator knows none.
+func (s *Steward) declined(n *Node, needs protocol.Needs, next protocol.Key, held int) protocol.Candidate {
+	if c := n.Assess(needs); c.Obstacle == protocol.ObstacleSealed {
+		return c
+	}
+	if n.Can(needs) != "" || n.Paused {
+		return protocol.Candidate{}
+	}
+	if why := s.whyExcluded(n, next); why != "" {
+		return protocol.Candidate{Node: n.ID, Obstacle: protocol.ObstacleUnable, Reason: why}
+	}
+	why := s.placer.whyDeclined(n.ID)
+	if why == "" && held > 0 {
+		why = "it already holds a task of this job"
+	}
+	return protocol.Candidate{Node: n.ID, Obstacle: protocol.ObstacleBusy, Reason: why}
 }
 
 // whyExcluded returns why a node that meets the needs of a task is not asked for it, or "".

@@ -109,7 +109,7 @@ func (ts *tickets) reason(node peer.ID) string {
 	case t.Lacks != "":
 		return "it lacks free " + t.Lacks
 	}
-	return member.FullReason
+	return "it has the job in its queue"
 }
 
 // noteTicket handles the part of a bid that concerns the bidder's waitlist.

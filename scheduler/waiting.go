@@ -64,7 +64,11 @@ func (a *auction) whyRefused(stage int, asked []Node) wait {
 	}
 	needs := NeedsOf(a.plan.Manifest, stage)
 	reasons := Reasons(asked, func(n *Node) string {
-		return cmp.Or(n.Can(needs), a.whyDeclined(n.ID), member.FullReason)
+		why := cmp.Or(n.Can(needs), a.whyDeclined(n.ID), n.Assess(needs).Reason)
+		if _, hadNoRoom := a.backoffs.askAfter[n.ID]; hadNoRoom {
+			return cmp.Or(why, member.FullReason)
+		}
+		return cmp.Or(why, "it has not answered yet")
 	})
 	if a.tickets.place() > 0 {
 		return wait{"queued; " + reasons, protocol.CauseOther}

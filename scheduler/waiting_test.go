@@ -34,8 +34,12 @@ func TestWhyNothingRuns(t *testing.T) {
 	if strings.Count(why, "it is full") != 2 || !strings.Contains(why, "its disk is full") {
 		t.Errorf("the reason is %q", why)
 	}
+	refusal := protocol.Candidate{Node: s.cluster.live[1].ID, Obstacle: protocol.ObstacleBusy, Reason: "its disk is full"}
+	if stall := s.Stall(); stall == nil || !slices.Contains(stall.Declined, refusal) {
+		t.Errorf("the stall is %+v", stall)
+	}
 	s.role.acting = false
-	if s.State(now).Waiting != "" {
+	if s.State(now).Waiting != "" || s.Stall() != nil {
 		t.Error("a passive coordinator reports a reason")
 	}
 }

@@ -66,5 +66,6 @@ func WaitsForNode(j api.JobStatus) bool {
 		return false
 	}
 	isAboutNodes := j.Cause == "" || j.Cause == protocol.CauseNoNode || j.Cause == protocol.CauseOther
-	return j.Place > 0 || j.Waiting != "" && isAboutNodes && !WaitsAsPlanned(j.Cause, j.Waiting)
+	isHeldUp := j.Waiting != "" && !WaitsAsPlanned(j.Cause, j.Waiting)
+	return j.Place > 0 || isHeldUp && isAboutNodes
 }

@@ -1,6 +1,10 @@
 package member
 
-import "github.com/meshnode/meshnode/protocol"
+import (
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/meshnode/meshnode/protocol"
+)
 
 // FullReason is the reason for a node that has no room, if nothing more is known.
 const FullReason = "it is full"
@@ -22,7 +26,9 @@ func (n *Node) lastingObstacle(needs protocol.Needs) (protocol.Obstacle, string)
 
 	local, unsealed := serving, needs
 	local.Guest = false
-	unsealed.Recipients = nil
+	if needs.Recipients != nil {
+		unsealed.Recipients = []peer.ID{n.ID}
+	}
 	lack, why := local.obstacle(unsealed)
 	dependsOnReport := lack != protocol.LackName && lack != protocol.LackWorkRole
 	switch isUnknown := why != "" && dependsOnReport && n.Has.Cores == 0; {

@@ -148,6 +148,27 @@ func (m *Mesh) workers(j *Job) []*Node {
 // CanRun reports whether the mesh has members that could run a job, whatever they do now.
 func (m *Mesh) CanRun(j *Job) bool { return len(m.workers(j)) >= j.ranks() }
 
+// Candidate is why a member does not run a waiting job, according to the job's status.
+type Candidate struct {
+	Obstacle string `json:"obstacle"`
+	Reason   string `json:"reason"`
+}
+
+// WhyUntrue says what is wrong with the reasons of a job that still waits after the faults have ended, or returns "".
+func (m *Mesh) WhyUntrue(j *Job, candidates []Candidate) string {
+	stated := map[string]int{}
+	for _, c := range candidates {
+		stated[c.Obstacle]++
+	}
+	switch {
+	case stated[""]+stated["busy"] > len(filter(m.Members(), j.fits)):
+		return "it counts on a node that cannot run it"
+	case stated["offline"] > len(m.Nodes)-len(m.Members()):
+		return "it takes a member that is online for offline"
+	}
+	return ""
+}
+
 // MustEnd reports whether a job has to end once the faults have, or may wait for ever with a reason.
 func (m *Mesh) MustEnd(j *Job, now time.Time) bool {
 	// A credential stays with the workers that the submitter knew.

@@ -158,6 +158,7 @@ type status struct {
 	Service        struct {
 		Ready int `json:"ready"`
 	} `json:"service"`
+	Candidates []model.Candidate `json:"candidates"`
 }
 
 // verdict returns "" if the job is open or unknown.

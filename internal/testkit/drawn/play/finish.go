@@ -110,6 +110,8 @@ func (p *player) checkEnd(j *model.Job) {
 			p.failJob(model.Stuck, j, "it does not end: %+v", s)
 		} else if s.Waiting == "" {
 			p.failJob(model.Unexplained, j, "it waits without a reason: %+v", s)
+		} else if why := p.mesh.WhyUntrue(j, s.Candidates); why != "" {
+			p.failJob(model.Unexplained, j, "%s: %+v", why, s)
 		}
 		p.cancel(n, j)
 		return
