@@ -1,27 +1,26 @@
 package pipeline
 
 import (
+	"context"
 	"testing"
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/protocol"
 )
 
+// oldWorker is the only member, and has no places.
+type oldWorker protocol.Obstacle
+
+func (o oldWorker) Candidates(context.Context, api.CandidateQuery) (api.Candidates, error) {
+	return api.Candidates{Members: []api.PeerCandidate{{Obstacle: protocol.Obstacle(o)}}}, nil
+}
+
 func TestOnlySuitableWorkersIgnorePlaces(t *testing.T) {
-	var old api.Peer
-	old.Name, old.Slots, old.Memory = "old", 1, 1
-	old.Kinds = append(old.Kinds, protocol.Exec)
-	for _, c := range []struct {
-		need protocol.Require
-		want bool
-	}{
-		{protocol.Require{}, true},
-		{protocol.Require{Nodes: []string{"new", "old"}}, true},
-		{protocol.Require{Nodes: []string{"new"}}, false},
-		{protocol.Require{Labels: []string{"fast"}}, false},
-	} {
-		if got := ignoresPlaces(old, c.need); got != c.want {
-			t.Errorf("%+v: got %t", c.need, got)
+	for obstacle, want := range map[protocol.Obstacle]bool{"": true, protocol.ObstacleOffline: true, protocol.ObstacleUnable: false} {
+		got := false
+		ReportPlaces(t.Context(), oldWorker(obstacle), protocol.Require{}, func(Notice) { got = true })
+		if got != want {
+			t.Errorf("with the obstacle %q: got %t", obstacle, got)
 		}
 	}
 }
