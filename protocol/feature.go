@@ -31,6 +31,8 @@ const (
 	FeaturePreemption
 
 	FeatureOverrides
+	FeatureAttempts  // delays, blame and reports of crashes
+	FeatureJobKeys   // Secrets.Follows
 	FeatureAllLabels // HeldAnswer.AllLabels
 )
 
@@ -60,6 +62,8 @@ var features = [...]struct {
 	FeaturePreemption:   {level: levelLabeled, label: LabelPreemption},
 
 	FeatureOverrides: {level: LevelOverrides},
+	FeatureAttempts:  {level: LevelAttempts},
+	FeatureJobKeys:   {level: 2},
 	FeatureAllLabels: {level: 2},
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/scheduler/internal/lists"
+	"github.com/meshnode/meshnode/scheduler/internal/member"
 	"github.com/meshnode/meshnode/scheduler/internal/worker"
 )
 
@@ -188,9 +189,9 @@ func (p *spreader) whyNoRoom() wait {
 	}
 	reason := func(n *Node) string {
 		if slices.Contains(p.portTaken, n.ID) {
-			return "another replica has the port"
+			return portTakenReason
 		}
-		return cmp.Or(a.backoffs.refused[n.ID], a.tickets.reason(n.ID))
+		return cmp.Or(a.whyDeclined(n.ID), member.FullReason)
 	}
 	return wait{Reasons(capable, reason), protocol.CauseOther}
 }

@@ -7,8 +7,8 @@ import (
 	"os"
 	"slices"
 	"strings"
-	"sync"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/frontend/project"
 	"github.com/meshnode/meshnode/internal/frontend/sbatch"
@@ -21,13 +21,13 @@ func (p *Steps) applySlurm(ctx context.Context, d *Description) ([]sbatch.Depend
 	if err != nil {
 		return nil, err
 	}
-	listNodes := sync.OnceValues(func() (nodes []sbatch.Node, err error) {
-		peers, _, err := p.Node.AllPeers(ctx)
-		for _, member := range peers {
+	listNodes := func(q api.CandidateQuery) (nodes []sbatch.Node, err error) {
+		answer, err := p.Node.Candidates(ctx, q)
+		for _, member := range answer.Members {
 			nodes = append(nodes, sbatch.NodeOf(member))
 		}
 		return nodes, err
-	})
+	}
 	if err := checkExclude(&d.options, listNodes); err != nil {
 		return nil, err
 	}
@@ -54,12 +54,12 @@ func (p *Steps) applySlurm(ctx context.Context, d *Description) ([]sbatch.Depend
 }
 
 // checkExclude refuses an --exclude that was meant for a project's files, which would then be sent.
-func checkExclude(o *Options, listNodes func() ([]sbatch.Node, error)) error {
+func checkExclude(o *Options, listNodes sbatch.Members) error {
 	for _, option := range o.Sbatch {
 		if !o.Project || option.Name != "exclude" {
 			continue
 		}
-		nodes, err := listNodes()
+		nodes, err := listNodes(api.CandidateQuery{})
 		if err != nil {
 			return err
 		}

@@ -116,7 +116,7 @@ func (s *Service) obtain(ctx context.Context, _ peer.ID, q *obtainRequest) (*obt
 	if err != nil {
 		return a, err
 	}
-	request := &wrapRequest{Manifest: doc, Envelope: envelope, Has: s.cfg.Cluster.Capabilities()}
+	request := &wrapRequest{Manifest: doc, Envelope: envelope, Has: s.cfg.Cluster.Capabilities().Fitted()}
 	for _, h := range q.Holders {
 		if err = s.askHolder(ctx, h, m, request); err == nil {
 			a.HasKey = true

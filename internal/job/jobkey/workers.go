@@ -33,7 +33,7 @@ func MayBorrow(m *protocol.Manifest) bool {
 }
 
 func passesKeys(n *scheduler.Node) bool {
-	return slices.Contains(n.Has.Labels, protocol.LevelJobKeys.Label())
+	return protocol.ByLabels(n.Has.Labels).Has(protocol.FeatureJobKeys)
 }
 
 // isWorker reports whether a node meets the requirements of a job with secrets, and can or could decrypt them. It
