@@ -75,7 +75,7 @@ const (
 )
 
 func (a *auction) whyDeclined(node peer.ID) string {
-	why := cmp.Or(a.backoffs.refused[node], a.space.reason(node))
+	why := cmp.Or(a.backoffs.refused[node], a.space.reason(node), a.retries.reason(node))
 	if _, hasTicket := a.tickets.at[node]; why == "" && hasTicket {
 		return a.tickets.reason(node)
 	}
