@@ -80,6 +80,7 @@ func (a *assigner) assign(now time.Time, o *offer, h *bidder, keys []protocol.Ke
 	if len(keys) == 0 {
 		return award
 	}
+	a.offers.lastAward = now
 	award.Turn.Voters |= worker.VoterFilter(a.plan.votes.voters[keys[0]]...)
 	if !c.moved {
 		award.Turn.Transfer = c.transfer

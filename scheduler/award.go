@@ -26,14 +26,7 @@ func (a *auction) bid(now time.Time, from peer.ID, b *protocol.Bid, tick func(ti
 func (a *auction) noteBid(now time.Time, from peer.ID, b *protocol.Bid) []Effect {
 	o := a.offers.open[b.Reservation]
 	if o == nil || !slices.Contains(o.asked, from) {
-		if b.Tasks > 0 { // the offer has closed, so release the bidder's reservation
-			return []Effect{Send{To: from, Message: &protocol.Award{Job: a.plan.Job, Reservation: b.Reservation}}}
-		}
-		if b.Ticket != nil && a.backoffs.refused[from] != "" && !a.offers.awaited()[from] { // the node was only slow
-			a.backoffs.forgetRefusal(from)
-			a.noteTicket(now, from, b)
-		}
-		return nil
+		return a.noteLateBid(now, from, b)
 	}
 	o.bids[from] = b
 	a.backoffs.forgetRefusal(from)
@@ -51,18 +44,39 @@ func (a *auction) noteBid(now time.Time, from peer.ID, b *protocol.Bid) []Effect
 	default:
 		a.history.note(now, protocol.Event{Kind: protocol.EventBid, Tasks: o.keys, Peer: from, Took: b.Start, Room: b.Tasks})
 	}
-	a.noteTicket(now, from, b)
+	if o.backupFor != "" && b.Ticket != nil { // a backup run waits in no queue
+		out = append(out, a.returnTicket(from, b.Reservation))
+	} else {
+		a.noteTicket(now, from, b)
+	}
 	if len(o.bids) == len(o.asked) {
 		out = append(out, a.award(now, b.Reservation)...)
 	}
 	return out
 }
 
+// noteLateBid handles a reply to an offer that has closed.
+func (a *auction) noteLateBid(now time.Time, from peer.ID, b *protocol.Bid) []Effect {
+	wasOnlySlow := a.backoffs.refused[from] == silentReason && !a.offers.awaited()[from]
+	if b.Tasks > 0 {
+		if wasOnlySlow { // it has room, and no ticket that it could wake
+			a.backoffs.start(from, now.Add(silenceWait))
+		}
+		return []Effect{Send{To: from, Message: &protocol.Award{Job: a.plan.Job, Reservation: b.Reservation}}}
+	}
+
+	if wasOnlySlow && b.Ticket != nil {
+		a.backoffs.forgetRefusal(from)
+		a.noteTicket(now, from, b)
+	}
+	return nil
+}
+
 // award distributes an offer's tasks among its bidders. It first decides how many each gets, by
 // choosing the best bidder for one task at a time. Each bidder then gets a contiguous range,
 // because adjacent tasks read the same blocks. Unassigned tasks become ready again.
 func (a *auction) award(now time.Time, id uint64) []Effect {
-	o := a.offers.close(now, id)
+	o := a.offers.close(id)
 	bidders, estimate := a.selector.bidders(o), a.selector.expected(o.keys[0])
 	for _, h := range bidders {
 		if a.awaitsStationary(now, h.node) {

@@ -47,6 +47,7 @@ type batchJob struct {
 	preemptible   bool
 	commands      bool // its tasks are those of "meshnode each"
 	atOnce        int
+	delay         time.Duration // between two tasks
 	schedule      protocol.Schedule
 	grace         time.Duration // how long a task takes to stop
 
@@ -94,6 +95,7 @@ func (b *batchSim) submit(spec batchJob) *batchJob {
 		Policy: protocol.Policy{Script: !j.commands, Priority: j.priority, TimeLimit: j.limit, Preemptible: j.preemptible, AtOnce: j.atOnce},
 		Stages: Stages(Chain{Table: simSplits, Splits: j.tasks, Map: protocol.Program{Kind: protocol.Exec, Errands: true}}),
 	}
+	m.Policy.Delay = j.delay
 	m.Policy = m.Policy.WithDefaults()
 	m.Schedule = j.schedule
 	if j.on != "" {

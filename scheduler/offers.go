@@ -28,7 +28,7 @@ type offer struct {
 //   - An offer has bids only from the nodes that it asked.
 type offerBook struct {
 	open      map[uint64]*offer // by reservation number
-	lastAward time.Time
+	lastAward time.Time         // of any task
 }
 
 // has reports whether task k is in an open offer.
@@ -44,10 +44,9 @@ func (b *offerBook) has(k protocol.Key) bool {
 func (b *offerBook) add(id uint64, o *offer) { b.open[id] = o }
 
 // close removes an offer in order to award its tasks.
-func (b *offerBook) close(now time.Time, id uint64) *offer {
+func (b *offerBook) close(id uint64) *offer {
 	o := b.open[id]
 	delete(b.open, id)
-	b.lastAward = now
 	return o
 }
 

@@ -78,6 +78,36 @@ func TestSlowNodeIsNotSwamped(t *testing.T) {
 	}
 }
 
+func TestDelayedJobKeepsItsPlace(t *testing.T) {
+	b := newBatchSim(t, 1, 1, 1)
+	b.occupy(time.Minute)
+	delayed := b.submit(batchJob{commands: true, tasks: 2, length: time.Second, delay: 10 * time.Second})
+	for range 100 {
+		b.submit(batchJob{commands: true, length: time.Second})
+	}
+	b.finish(90*time.Second, delayed)
+	if gap := delayed.starts[1].Sub(delayed.starts[0]); gap < 10*time.Second {
+		t.Errorf("the second task started %s after the first, want 10 s", gap)
+	}
+}
+
+func TestLateBidIdlesNoSlot(t *testing.T) {
+	b := newBatchSim(t, 1, 1, 1)
+	b.occupy(time.Minute)
+	var earlier []*batchJob
+	for range 100 {
+		earlier = append(earlier, b.submit(batchJob{commands: true, length: time.Millisecond}))
+	}
+	last := b.submit(batchJob{commands: true, length: time.Millisecond})
+	for len(earlier[99].starts) == 0 {
+		b.advance(time.Millisecond)
+	}
+	b.delay = 200 * time.Millisecond
+	b.advance(time.Second)
+	b.delay = 0
+	b.finish(3*time.Second, last)
+}
+
 func TestUrgentJobKeepsItsSlots(t *testing.T) {
 	b := newBatchSim(t, 1, 2, 1)
 	for range 100 {

@@ -148,10 +148,13 @@ func (a *auction) nextRenewal(now time.Time) time.Time {
 	return next
 }
 
-// noteSilence records that a node has not answered an offer in time. If that was to renew a ticket, the next is not
-// sent sooner, or a long queue would swamp a node that is merely slow.
+// silentReason is the reason for a node that has not answered an offer in time.
+const silentReason = "it did not respond"
+
+// noteSilence records such a node. If the offer was to renew a ticket, the next is not sent sooner, or a long queue
+// would swamp a node that is merely slow. That node may still have the ticket, and wake it.
 func (a *auction) noteSilence(now time.Time, node peer.ID) {
-	a.backoffs.refuse(node, "it did not respond", now.Add(max(silenceWait, min(a.tickets.at[node].Renew, maxRest))))
+	a.backoffs.refuse(node, silentReason, now.Add(max(silenceWait, min(a.tickets.at[node].Renew, maxRest))))
 	a.tickets.forget(node)
 }
 
@@ -211,6 +214,11 @@ func (a *auction) returnTickets() (out []Effect) {
 // all waiting tasks are in offers to other nodes, which may have no room.
 func (a *auction) wakeUp(now time.Time, from peer.ID, b *protocol.Bid, tick func(time.Time) []Effect) []Effect {
 	a.backoffs.hasRoom(from)
+	if t, known := a.tickets.at[from]; known { // it is now first in the queue
+		t.asOf = now
+		t.Renew = worker.RenewAfter(true, 1)
+		a.tickets.set(from, t)
+	}
 	out := tick(now)
 	if a.offers.awaited()[from] {
 		return out

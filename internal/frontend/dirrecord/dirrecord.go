@@ -15,6 +15,7 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"strings"
@@ -28,6 +29,8 @@ import (
 const (
 	maxRecords = 4096
 	maxBytes   = 256 << 20
+	// trimEvery is the mean number of saved records between two checks of those limits, which visit every record.
+	trimEvery = 16
 )
 
 // A directory has up to three records for each job. Each is a gob in a gzip stream, whose checksum shows any damage.
@@ -160,7 +163,10 @@ func (d Dir) save(job protocol.CID, suffix string, record any) {
 	}
 
 	dir := filepath.Dir(d.prefix)
-	if os.MkdirAll(dir, 0o700) == nil && disk.ReplaceFile(d.file(job, suffix), data.Bytes(), false) == nil {
+	if os.MkdirAll(dir, 0o700) != nil || disk.ReplaceFile(d.file(job, suffix), data.Bytes(), false) != nil {
+		return
+	}
+	if rand.N(trimEvery) == 0 {
 		filetree.TrimDir(dir, maxRecords, maxBytes)
 	}
 }

@@ -16,15 +16,15 @@ import (
 type Entry struct {
 	Name string
 	Type fs.FileMode // the type bits of the entry itself
-	Info fs.FileInfo // of a link, it describes what that leads to, and is nil if that is missing
+	Info fs.FileInfo // of a link, it describes what that leads to; nil if that is missing or unreadable
 }
 
 // IsDir reports whether the entry is a directory, and not a link to one.
 func (e Entry) IsDir() bool { return e.Type.IsDir() }
 
-// newEntry describes an entry of the local directory dir, given the result of Lstat.
-func newEntry(dir string, info fs.FileInfo) Entry {
-	e := Entry{Name: info.Name(), Type: info.Mode().Type(), Info: info}
+// newEntry describes an entry of the local directory dir, given the arguments of a filter of filetree.ScanInfo.
+func newEntry(dir string, found filetree.Entry, info fs.FileInfo) Entry {
+	e := Entry{Name: filepath.Base(found.Name), Type: found.Mode.Type(), Info: info}
 	if e.Type == fs.ModeSymlink {
 		e.Info, _ = os.Stat(dir + "/" + e.Name) // sending the link reports that it leads nowhere
 	}
@@ -108,7 +108,7 @@ func readDirectory(dir string, limit int) (d directory, err error) {
 		case len(d.entries) == limit:
 			return filetree.Stop
 		}
-		d.entries = append(d.entries, newEntry(dir, info))
+		d.entries = append(d.entries, newEntry(dir, e, info))
 		return filetree.Skip
 	})
 	if err != nil {

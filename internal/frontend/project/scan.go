@@ -68,7 +68,7 @@ func (s *scan) filter(found filetree.Entry, info fs.FileInfo) filetree.Verdict {
 	if parent == "." { // run has decided
 		return filetree.Descend
 	}
-	e := newEntry(s.Dir+"/"+parent, info)
+	e := newEntry(s.Dir+"/"+parent, found, info)
 	d := s.dirs[parent]
 	d.entries = append(d.entries, e)
 	s.dirs[parent] = d

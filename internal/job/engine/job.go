@@ -40,6 +40,7 @@ type job struct {
 	hasLogs   bool
 	announced time.Time // when its coordinators were last sent a digest
 	located   time.Time // when the holders of its inputs were last looked up
+	viewIsOld bool      // a fact, such as its commit, may have changed its coordinators since setNodes
 	settling  bool
 	yielded   bool // a settlement has waited for the reader of the result
 	checking  map[protocol.Key]bool
@@ -125,6 +126,7 @@ func (l *loop) newJob(now time.Time, id protocol.CID, m *protocol.Manifest) *job
 
 // setNodes gives a job's coordinator the loop's view of the nodes.
 func (l *loop) setNodes(now time.Time, j *job) {
+	j.viewIsOld = false
 	if l.Cluster.IsLocal(j.home) {
 		j.coordinator.SetMissing(l.members.missing)
 	}
@@ -220,6 +222,9 @@ func (l *loop) merge(now time.Time, j *job, b ledger.Batch, fromDisk bool) {
 	}
 	if f := cmp.Or(j.plan.Ledger.Fact(protocol.Started), j.plan.Ledger.Fact(protocol.Committed)); f != nil {
 		j.started = f.At
+	}
+	if len(added.Facts) > 0 {
+		j.viewIsOld = true
 	}
 	j.used = now
 	if j.arrivals != nil {

@@ -243,10 +243,10 @@ func (l *loop) tick(now time.Time) {
 
 // tickIfDue is tickJob for the periodic ticks.
 func (l *loop) tickIfDue(now time.Time, j *job) {
-	if now.Before(j.coordinator.RestsUntil()) {
+	if now.Before(j.coordinator.RestsUntil()) && !j.viewIsOld {
 		return
 	}
-	if j.coordinator.Resting() && j.coordinator.Acting() {
+	if j.coordinator.Resting() && (j.coordinator.Acting() || j.viewIsOld) {
 		l.reassign(now, j)
 	}
 	l.tickJob(now, j)

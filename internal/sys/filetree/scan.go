@@ -81,10 +81,16 @@ func stat(root *os.Root, name string) (Entry, fs.FileInfo, error) {
 // Scan goes on after an entry that it cannot read, and returns the others with the first such error. If there
 // are more than limit, it returns the first ones with ErrTooMany.
 func Scan(root *os.Root, name string, limit int, filter func(Entry) Verdict) (Listing, error) {
-	return ScanInfo(root, name, limit, func(e Entry, _ fs.FileInfo) Verdict { return filter(e) })
+	return ScanInfo(root, name, limit, func(e Entry, info fs.FileInfo) Verdict {
+		if info == nil {
+			return Descend
+		}
+		return filter(e)
+	})
 }
 
-// ScanInfo is like Scan, but also gives the filter what Lstat has returned for an entry.
+// ScanInfo is like Scan, but also gives the filter what Lstat has returned for an entry. That is nil if Lstat has
+// failed, as on a dead mount. The entry then counts as a directory, and is no error if the filter skips it.
 func ScanInfo(root *os.Root, name string, limit int, filter func(Entry, fs.FileInfo) Verdict) (Listing, error) {
 	s := &scanner{limit: limit, filter: filter}
 	s.visit(root, name, name)
@@ -107,8 +113,11 @@ type scanner struct {
 // visit scans the entry base of parent, whose name in the listing is name.
 func (s *scanner) visit(parent *os.Root, base, name string) {
 	e, info, err := stat(parent, base)
+	if IsAbsent(err) {
+		return
+	}
 	if err != nil {
-		s.fail(name, err)
+		s.visitUnreadable(name, err)
 		return
 	}
 	e.Name = name
@@ -129,6 +138,17 @@ func (s *scanner) visit(parent *os.Root, base, name string) {
 	}
 	if e.Mode.IsDir() {
 		s.fail(name, s.enter(parent, base, e))
+	}
+}
+
+// visitUnreadable reports the error of an entry, unless the filter does not want it.
+func (s *scanner) visitUnreadable(name string, err error) {
+	switch s.filter(Entry{Name: name, Mode: fs.ModeDir}, nil) {
+	case Stop:
+		s.stopped = true
+	case Keep, Descend:
+		s.fail(name, err)
+	case Skip:
 	}
 }
 

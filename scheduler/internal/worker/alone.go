@@ -16,18 +16,21 @@ import (
 // coordinator asks again within that time.
 const clearFor = 3 * timing.FullWait
 
-// refusalForSuspects returns why the worker declines an offer because of a suspect, or "".
-func (w *Worker) refusalForSuspects(now time.Time, t *protocol.Turn) string {
-	if t.Alone {
-		w.clearUntil = now.Add(clearFor)
+// refusalForSuspect returns why the worker declines the offer of a suspect, or "".
+func (w *Worker) refusalForSuspect(now time.Time, t *protocol.Turn) string {
+	if !t.Alone {
+		return ""
 	}
-	switch {
-	case t.Alone && w.clashes(t):
+	w.clearUntil = now.Add(clearFor)
+	if w.clashes(t) {
 		return "the task must run alone after a crash, and other functions still run here"
-	case w.clashes(t), t.InProcess && !t.Alone && now.Before(w.clearUntil):
-		return "a task must run alone here after a crash"
 	}
 	return ""
+}
+
+// awaitsSuspect reports whether a ticket is passed over, and keeps its place, because a suspect runs or is about to.
+func (w *Worker) awaitsSuspect(now time.Time, t *ticket) bool {
+	return t.turn.InProcess && !t.turn.Alone && (now.Before(w.clearUntil) || w.clashes(&t.turn))
 }
 
 // clashes reports whether a task must not start beside the running ones.

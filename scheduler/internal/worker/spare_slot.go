@@ -32,7 +32,7 @@ func (w *Worker) wakeForSpareSlot(now time.Time) []effect.Effect {
 	if l.builtins == 0 || !w.accepts() || !w.canBidSpareSlot() {
 		return nil
 	}
-	at := slices.IndexFunc(l.tickets, func(t *ticket) bool { return t.builtin && !l.silent[t.coordinator] })
+	at := slices.IndexFunc(l.tickets, func(t *ticket) bool { return t.builtin && !l.silent[t.coordinator] && !w.holdsBack(now, t) })
 	if at < 0 || now.Sub(l.tickets[at].woken) < wakeEvery {
 		return nil
 	}

@@ -77,12 +77,13 @@ func (w *Worker) admit(now time.Time, from peer.ID, o *protocol.Offer, d demand,
 	if !script && t.large && slices.ContainsFunc(l.tickets[at:], isRival) { // jobs take turns
 		want = 1
 	}
-	if !l.holdsBack(now, t) { // otherwise its ticket must not count the room as taken
+	isHeldBack := w.holdsBack(now, t)
+	if !isHeldBack { // otherwise its ticket must not count the room as taken
 		queueRoom := min(want, f.queueRoom(t))
 		starting, _ := f.take(t, want)
 		bid.Tasks = max(starting, queueRoom)
 	}
-	if bid.Tasks == 0 && t.builtin && w.canBidSpareSlot() {
+	if bid.Tasks == 0 && t.builtin && !isHeldBack && w.canBidSpareSlot() {
 		bid.Tasks = 1
 		bid.Start = leadTime // so that an idle node is preferred
 	}
@@ -111,8 +112,11 @@ func (l *waitlist) noteOffer(now time.Time, o *protocol.Offer) {
 	}
 }
 
-// holdsBack reports whether a ticket must wait until the node has gathered those of the other jobs.
-func (l *waitlist) holdsBack(now time.Time, t *ticket) bool { return !t.builtin && now.Before(l.opens) }
+// holdsBack reports whether a ticket must wait whatever room there is.
+func (w *Worker) holdsBack(now time.Time, t *ticket) bool {
+	isGathering := !t.builtin && now.Before(w.waitlist.opens)
+	return isGathering || w.awaitsSuspect(now, t)
+}
 
 // forecastBefore returns the forecast after the tickets that precede t, and their number.
 func (w *Worker) forecastBefore(now time.Time, t *ticket) (*forecast, int) {
@@ -128,10 +132,10 @@ func (w *Worker) forecastBefore(now time.Time, t *ticket) (*forecast, int) {
 	return f, at
 }
 
-// serveAll serves those of some tickets whose coordinators respond.
+// serveAll serves some tickets, other than those that are passed over.
 func (f *forecast) serveAll(tickets []*ticket) {
 	for i := 0; i < len(tickets) && !f.settled(); i++ {
-		if !f.w.waitlist.silent[tickets[i].coordinator] {
+		if !f.w.waitlist.silent[tickets[i].coordinator] && !f.w.awaitsSuspect(f.now, tickets[i]) {
 			f.serve(tickets[i])
 		}
 	}
@@ -204,7 +208,7 @@ func (f *forecast) wakeAll(tickets []*ticket) (out []effect.Effect) {
 		if f.settled() {
 			break
 		}
-		passedOver := l.silent[t.coordinator] || !w.accepts() || l.holdsBack(now, t)
+		passedOver := l.silent[t.coordinator] || !w.accepts() || w.holdsBack(now, t)
 		if t.lease == nil && passedOver {
 			continue
 		}

@@ -138,7 +138,7 @@ func NewWorkerWith(has protocol.Needs, rng *rand.Rand) *Worker {
 func (w *Worker) Offered(now time.Time, from peer.ID, o *protocol.Offer, missing int64, refusal string) []effect.Effect {
 	w.expire(now)
 	w.waitlist.heardFrom(from)
-	refusal = cmp.Or(refusal, w.refusalForSuspects(now, &o.Turn))
+	refusal = cmp.Or(refusal, w.refusalForSuspect(now, &o.Turn))
 	if d, ok := w.declined[o.Job]; ok {
 		refusal = d.why
 	}

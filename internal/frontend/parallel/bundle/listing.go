@@ -191,6 +191,9 @@ func (l *listing) addChildren(name string, e entry, below string) error {
 		local := e.local + string(filepath.Separator) + c.Name // Join would resolve ".." lexically
 		child := entry{local: local, info: c.Info, inProject: e.inProject}
 		switch {
+		case c.Info == nil && c.IsDir():
+			_, err := os.Lstat(local)
+			return cmp.Or(err, fmt.Errorf("%q could not be read", local))
 		case c.Info == nil:
 			l.skipped(local, c.Type)
 		case c.Type == fs.ModeSymlink && !l.followLink(name+"/"+c.Name, &child, below):
