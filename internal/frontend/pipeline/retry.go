@@ -14,7 +14,7 @@ import (
 	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/base/location"
 	"github.com/meshnode/meshnode/internal/frontend/dirrecord"
-	"github.com/meshnode/meshnode/internal/frontend/parallel/bundle"
+	"github.com/meshnode/meshnode/internal/frontend/project"
 	"github.com/meshnode/meshnode/internal/frontend/sbatch"
 	"github.com/meshnode/meshnode/internal/net/mesh/datadir"
 	"github.com/meshnode/meshnode/protocol"
@@ -161,7 +161,7 @@ func addFolder(spec *api.RetrySpec, local string, filter *retryFilter) error {
 		switch {
 		case err != nil:
 			return fmt.Errorf("--file %s: %w", local, err)
-		case entry.IsDir() && entry.Name() == bundle.BackupDir:
+		case entry.IsDir() && entry.Name() == project.BackupDir:
 			return fs.SkipDir
 		case rest != "." && filter.withholds(file):
 			if entry.IsDir() {

@@ -138,6 +138,7 @@ func TestLostRankRestartsTheAttempt(t *testing.T) {
 }
 
 func TestNoScriptStartsUnlessAllCan(t *testing.T) {
+	second := ids("b")[0]
 	unavailable := &task.Failed{Kind: protocol.FailHost, Code: protocol.Unavailable, Text: "no Python"}
 	lost := protocol.NewCID(protocol.CodecRaw, []byte("input"))
 	for name, c := range map[string]struct {
@@ -147,14 +148,14 @@ func TestNoScriptStartsUnlessAllCan(t *testing.T) {
 	}{
 		"no seat":     {},
 		"unavailable": {unavailable, nil, true},
-		"broken":      {errors.New("no disk"), &task.Failed{Kind: protocol.FailHost, Text: "rank 1 on node b: no disk"}, true},
+		"broken":      {errors.New("no disk"), &task.Failed{Kind: protocol.FailHost, Text: "rank 1 on node b: no disk", Rank: second}, true},
 		"lost input": {
 			&task.Failed{Kind: protocol.FailInput, Lost: lost, Text: "gone"},
-			&task.Failed{Kind: protocol.FailInput, Lost: lost, Text: "rank 1 on node b: gone"}, false,
+			&task.Failed{Kind: protocol.FailInput, Lost: lost, Text: "rank 1 on node b: gone", Rank: second}, false,
 		},
 		"more memory": {
 			&task.Failed{Kind: protocol.FailHost, Memory: 5, Text: "more"},
-			&task.Failed{Kind: protocol.FailHost, Memory: 5, Text: "rank 1 on node b: more"}, false,
+			&task.Failed{Kind: protocol.FailHost, Memory: 5, Text: "rank 1 on node b: more", Rank: second}, false,
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
-	"github.com/meshnode/meshnode/internal/frontend/parallel/bundle"
+	"github.com/meshnode/meshnode/internal/frontend/project"
 	"github.com/meshnode/meshnode/internal/sys/disk"
 )
 
@@ -120,7 +120,7 @@ func (r *Receiver) createProtected(f shellcmd.File, to, tag string, entry protec
 	}
 
 	// Only the whole content tells whether the file differs, and nothing may be created in the entry meanwhile.
-	p, err := r.begin(f, filepath.Join(r.Dir, bundle.BackupDir+".new"), tag+to, unseen)
+	p, err := r.begin(f, filepath.Join(r.Dir, project.BackupDir+".new"), tag+to, unseen)
 	if err != nil {
 		return nil, err
 	}

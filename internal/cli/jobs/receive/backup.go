@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/meshnode/meshnode/internal/frontend/parallel/bundle"
+	"github.com/meshnode/meshnode/internal/frontend/project"
 	"github.com/meshnode/meshnode/internal/sys/disk"
 )
 
@@ -26,7 +26,7 @@ func (r *Receiver) backupDir() string {
 
 // unusedBackupDir returns a path that is named after a time, with a number if that second already has backups.
 func (r *Receiver) unusedBackupDir(now time.Time) string {
-	first := filepath.Join(bundle.BackupDir, now.Format("20060102-150405"))
+	first := filepath.Join(project.BackupDir, now.Format("20060102-150405"))
 	isUsed := func(name string) bool {
 		dir := filepath.Join(r.Dir, name)
 		return exists(dir) || exists(dir+replacedSuffix)

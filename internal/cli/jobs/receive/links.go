@@ -12,7 +12,7 @@ import (
 	"syscall"
 
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
-	"github.com/meshnode/meshnode/internal/frontend/parallel/bundle"
+	"github.com/meshnode/meshnode/internal/frontend/project"
 	"github.com/meshnode/meshnode/internal/sys/filetree"
 )
 
@@ -30,14 +30,14 @@ const maxHops = 40
 func isLink(info fs.FileInfo) bool { return info.Mode()&fs.ModeSymlink != 0 }
 
 func isInBackups(name string) bool {
-	return slices.Contains(strings.Split(filetree.FoldKey(name), "/"), bundle.BackupDir)
+	return slices.Contains(strings.Split(filetree.FoldKey(name), "/"), project.BackupDir)
 }
 
 // checkPath keeps a worker from writing through its own links. Their targets are checked for the place where
 // they arrive, which a backup changes.
 func (r *Receiver) checkPath(f shellcmd.File, to string) error {
 	if isInBackups(f.Name) || isInBackups(f.Link) {
-		return fmt.Errorf("cannot write the returned file %s: the name %s is reserved", to, bundle.BackupDir)
+		return fmt.Errorf("cannot write the returned file %s: the name %s is reserved", to, project.BackupDir)
 	}
 	for dir := filepath.Dir(filepath.Clean(to)); len(r.links) > 0 && dir != filepath.Dir(dir); dir = filepath.Dir(dir) {
 		if r.links[dir] {

@@ -17,7 +17,7 @@ import (
 )
 
 // newBusyProject returns a project in which a fetch of the retry with busyChanges takes every kind of step.
-func newBusyProject(t *testing.T, existing Existing) *project {
+func newBusyProject(t *testing.T, existing Existing) *localProject {
 	p := newProject(t)
 	inputs := dirrecord.Of(p.dir).Sent(firstJob)
 	for _, name := range []string{"both", "deleted", "gone", "spoiled", "swapped", "linked"} {
@@ -71,7 +71,7 @@ func withoutBackups(entries map[string]string) map[string]string {
 }
 
 // wantVersions checks that each content is in the project or among its backups.
-func (p *project) wantVersions(what string, versions ...string) {
+func (p *localProject) wantVersions(what string, versions ...string) {
 	p.t.Helper()
 	kept := slices.Collect(maps.Values(tree(p.t, p.dir, false)))
 	for _, version := range versions {

@@ -21,8 +21,8 @@ var (
 	sentFile           = shellcmd.File{Size: int64(len("mine\n")), Attrs: shellcmd.NewAttrs(0o644, sentAt)}
 )
 
-// project is a directory that has sent the files "in" and "other" to firstJob.
-type project struct {
+// localProject is a directory that has sent the files "in" and "other" to firstJob.
+type localProject struct {
 	claims
 	t   *testing.T
 	dir string
@@ -33,9 +33,9 @@ type project struct {
 	last     *Receiver
 }
 
-func newProject(t *testing.T) *project {
+func newProject(t *testing.T) *localProject {
 	t.Setenv("XDG_STATE_HOME", t.TempDir())
-	p := &project{claims: claims{sent: []string{"in", "other"}, project: true}, t: t, dir: t.TempDir(), existing: Refuse}
+	p := &localProject{claims: claims{sent: []string{"in", "other"}, project: true}, t: t, dir: t.TempDir(), existing: Refuse}
 	inputs := dirrecord.Inputs{}
 	for _, name := range p.sent {
 		p.write(name, "mine\n", sentAt)
@@ -45,7 +45,7 @@ func newProject(t *testing.T) *project {
 	return p
 }
 
-func (p *project) Find(name string) (*Original, error) {
+func (p *localProject) Find(name string) (*Original, error) {
 	original, err := p.claims.Find(name)
 	if original != nil {
 		original.Version = sentFile.Version()
@@ -58,7 +58,7 @@ func (p *project) Find(name string) (*Original, error) {
 	return original, err
 }
 
-func (p *project) write(name, text string, at time.Time) {
+func (p *localProject) write(name, text string, at time.Time) {
 	path := filepath.Join(p.dir, name)
 	if err := errors.Join(os.WriteFile(path, []byte(text), 0o644), os.Chtimes(path, at, at)); err != nil {
 		p.t.Fatal(err)
@@ -67,7 +67,7 @@ func (p *project) write(name, text string, at time.Time) {
 
 // fetch plays job result for a successful task. Each change is NAME=TEXT, NAME=>TARGET, or a NAME that was removed.
 // The files are a second apart. It returns the project's files.
-func (p *project) fetch(attempts []protocol.CID, changes ...string) string {
+func (p *localProject) fetch(attempts []protocol.CID, changes ...string) string {
 	r := &Receiver{Dir: p.dir, Existing: p.existing, Memory: Recall(p.dir, attempts)}
 	p.last = r
 	if p.prepare != nil {
@@ -109,13 +109,13 @@ func (p *project) fetch(attempts []protocol.CID, changes ...string) string {
 }
 
 // messages returns the report and the error of the last fetch, with paths from the project.
-func (p *project) messages() string {
+func (p *localProject) messages() string {
 	var report strings.Builder
 	p.last.Report(&report)
 	return strings.ReplaceAll(fmt.Sprint(&report, p.last.Err()), p.dir+"/", "")
 }
 
-func (p *project) want(got, want string) {
+func (p *localProject) want(got, want string) {
 	p.t.Helper()
 	if got != want {
 		p.t.Errorf("the project has %q, want %q", got, want)

@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
-	"github.com/meshnode/meshnode/internal/frontend/parallel/bundle"
+	"github.com/meshnode/meshnode/internal/frontend/project"
 	"github.com/meshnode/meshnode/internal/sys/filetree"
 )
 
@@ -163,9 +163,9 @@ func (g *guard) kindOf(name string) protection {
 	switch {
 	case isGit, isDir && isGitDir(name):
 		return repository
-	case isDir && bundle.IsEnvironment(name):
+	case isDir && project.IsEnvironment(name):
 		return environment
-	case !isDir && bundle.IsSecretsFile(filepath.Base(name)):
+	case !isDir && project.IsSecretsFile(filepath.Base(name)):
 		return dotenv
 	}
 	return unprotected

@@ -12,7 +12,7 @@ import (
 	"strings"
 	"syscall"
 
-	"github.com/meshnode/meshnode/internal/frontend/parallel/bundle"
+	"github.com/meshnode/meshnode/internal/frontend/project"
 )
 
 // A Python program starts the meshnode program with the argument serveArgument, so that files are written with
@@ -112,7 +112,7 @@ func Serve(in io.Reader, out io.Writer) error {
 		if sessions[q.Session] == nil {
 			sessions[q.Session] = newSession(string(q.Root))
 			if q.Job != "" {
-				sessions[q.Session].backups = filepath.Join(bundle.BackupDir, filepath.Base(q.Job))
+				sessions[q.Session].backups = filepath.Join(project.BackupDir, filepath.Base(q.Job))
 			}
 		}
 		if err := responses.Encode(sessions[q.Session].answer(q, data)); err != nil {
