@@ -89,7 +89,7 @@ type RetrySpec struct {
 	// Folders names directories of the job that are replaced as a whole, and those below them. They then have
 	// only the entries that Folders, Files and Links name. The working directory, ".", also keeps its others.
 	Folders []string          `json:"folders,omitempty"`
-	Links   map[string]string `json:"links,omitempty"` // the targets of the symbolic links in Folders
+	Links   map[string]string `json:"links,omitempty"` // the targets of the links in Folders; "" keeps the job's own entry
 }
 
 // Replacement is a new version of a file that was sent with a job.

@@ -85,7 +85,10 @@ func TestDelayedJobKeepsItsPlace(t *testing.T) {
 	for range 100 {
 		b.submit(batchJob{commands: true, length: time.Second})
 	}
-	b.finish(90*time.Second, delayed)
+	b.finish(130*time.Second, delayed)
+	if first := delayed.starts[0].Sub(b.start); first > 61*time.Second {
+		t.Errorf("the first task started after %s, want a minute", first)
+	}
 	if gap := delayed.starts[1].Sub(delayed.starts[0]); gap < 10*time.Second {
 		t.Errorf("the second task started %s after the first, want 10 s", gap)
 	}

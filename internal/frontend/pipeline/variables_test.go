@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/frontend/jobenv"
 	"github.com/meshnode/meshnode/internal/frontend/sbatch"
 	"github.com/meshnode/meshnode/internal/frontend/script"

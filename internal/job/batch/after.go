@@ -13,6 +13,7 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/meshnode/meshnode/internal/base/merge"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 	"github.com/meshnode/meshnode/internal/exec/task"
 	"github.com/meshnode/meshnode/internal/exec/workspace"
@@ -49,6 +50,9 @@ func (s *Service) Returned(ctx context.Context, w task.Work, partial bool, to *w
 	if in.repeated != "" {
 		to.Warnings = append(to.Warnings, fmt.Sprintf("several commands before the script returned %q, and it got the last one's version", in.repeated))
 	}
+	if in.revived != "" && !in.removed[in.revived] {
+		to.Warnings = append(to.Warnings, fmt.Sprintf("one command before the script removed %q, but another returned it, so it stays", in.revived))
+	}
 	return nil
 }
 
@@ -77,6 +81,7 @@ type inheritance struct {
 	writers  map[string]protocol.CID // the last job that returned each name
 	removed  map[string]bool         // the names that the last job to change them has removed
 	repeated string                  // a name from two commands of which neither waited for the other
+	revived  string                  // likewise, if one of them has removed it
 }
 
 // addAll adds jobs to the order, and returns those jobs with all that they have waited for.
@@ -141,11 +146,17 @@ func (in *inheritance) find(ctx context.Context, id protocol.CID) (*ancestor, er
 	return in.kept[id], nil
 }
 
-// extract adds the files that an ancestor returned.
+// extract adds the files that an ancestor returned. Its base has the changes of the jobs that it has waited for. A
+// conflict with another job goes to this one, unless it has removed the file.
 func (in *inheritance) extract(ctx context.Context, a *ancestor) error {
 	create := func(f shellcmd.File) (io.WriteCloser, error) {
 		last, known := in.writers[f.Name]
-		if f.Removed && known && !in.before[a.id][last] { // the job has not seen that version
+		versions := merge.Path{OursChanged: known && !in.before[a.id][last], TheirsChanged: true}
+		isConflict := versions.Outcome() == merge.Conflict
+		if isConflict && f.Removed {
+			if !f.Folder && !in.removed[f.Name] {
+				in.revived = f.Name
+			}
 			return nil, nil
 		}
 		in.to.Note(a.id, f)
@@ -154,7 +165,7 @@ func (in *inheritance) extract(ctx context.Context, a *ancestor) error {
 			return nil, nil
 		}
 		delete(in.removed, f.Name)
-		if known && !f.Folder && !in.before[a.id][last] {
+		if isConflict && !f.Folder {
 			in.repeated = f.Name
 		}
 		in.writers[f.Name] = a.id

@@ -14,6 +14,7 @@ import (
 	"github.com/meshnode/meshnode/internal/job/executor"
 	"github.com/meshnode/meshnode/internal/job/jobtest"
 	"github.com/meshnode/meshnode/internal/job/ledger"
+	"github.com/meshnode/meshnode/internal/job/reply"
 	"github.com/meshnode/meshnode/internal/net/cluster/clustertest"
 	"github.com/meshnode/meshnode/internal/net/rpc"
 	"github.com/meshnode/meshnode/protocol"
@@ -42,7 +43,7 @@ func TestRepeatedAnnouncementsGetReceiptsOnce(t *testing.T) {
 		job := n.finalJob(t)
 		var facts, receipts [3]int
 		n.inLoop(t, func(now time.Time, l *loop) {
-			for i, after := range []time.Duration{0, replyEvery - 1, replyEvery} {
+			for i, after := range []time.Duration{0, reply.Every - 1, reply.Every} {
 				for range 100 { // from the node itself, so that the replies land in its inbox
 					l.dispatcher.onAnnounce(now.Add(after), n.id, &protocol.Announce{Job: job, Want: true})
 				}
@@ -57,22 +58,6 @@ func TestRepeatedAnnouncementsGetReceiptsOnce(t *testing.T) {
 			t.Errorf("sent %v facts and %v receipts", facts, receipts)
 		}
 	})
-}
-
-func TestReplyLimiterIsBounded(t *testing.T) {
-	var r replyLimiter
-	now := time.Unix(1e9, 0)
-	for i := range maxReplies + 10 {
-		to := peerJob{peer: peer.ID(fmt.Sprint(i))}
-		if allowed := r.allow(now, to); allowed != (i < maxReplies) {
-			t.Fatalf("reply %d: allowed=%v", i, allowed)
-		} else if allowed {
-			r.record(now, to)
-		}
-	}
-	if allowed := r.allow(now.Add(replyEvery), peerJob{peer: "late"}); !allowed || len(r.last) != 0 {
-		t.Errorf("after the period: allowed=%v, and %d replies are remembered", allowed, len(r.last))
-	}
 }
 
 func TestOfferForEndedJobIsAnsweredWithItsEnd(t *testing.T) {

@@ -202,7 +202,7 @@ func (l *loop) busy() bool {
 }
 
 func (l *loop) messagesPending() bool {
-	return len(l.dispatcher.acks.owed) > 0 || l.courier.Waiting() > 0
+	return l.dispatcher.acks.Pending() || l.courier.Waiting() > 0
 }
 
 // tick does everything that is due.
@@ -237,7 +237,7 @@ func (l *loop) tick(now time.Time) {
 		l.refreshIfStale(now)
 		l.loans.borrow(now)
 	}
-	l.dispatcher.acks.flush(now, l.send)
+	l.dispatcher.acks.Flush(now, l.send)
 	l.flushInbox(now)
 }
 

@@ -2,7 +2,6 @@ package engine
 
 import (
 	"context"
-	"maps"
 	"math"
 	"slices"
 	"time"
@@ -11,6 +10,7 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/job/ledger"
+	"github.com/meshnode/meshnode/internal/job/reply"
 	"github.com/meshnode/meshnode/internal/job/verify"
 	"github.com/meshnode/meshnode/internal/net/rpc"
 	"github.com/meshnode/meshnode/protocol"
@@ -87,12 +87,12 @@ func (e *Engine) missingBytes(ctx context.Context, inputs []protocol.Sized) int6
 // dispatcher passes messages to the state machines, and sends the replies. The loop owns it.
 //
 // It acknowledges records only while all records of their job are on disk. The worker gets only tasks
-// that the manifest has. A peer gets the receipts of a job at most once in replyEvery.
+// that the manifest has. A peer gets the receipts of a job at most once in reply.Every.
 type dispatcher struct {
 	*deps
 	loop    *loop
-	acks    ackQueue
-	replies replyLimiter
+	acks    reply.Acks
+	replies reply.Limiter
 }
 
 // handle handles a message that Receive has checked, or that this node sent to itself.
@@ -197,7 +197,7 @@ func (in *dispatcher) onDone(now time.Time, from peer.ID, d *protocol.Done, b le
 	in.loop.correct(j, from, b)
 	if d.Number > 0 && isWhole && len(j.unwritten) == 0 { // an acknowledgment promises that the records are on disk
 		// While the job runs, the loop ticks often enough to batch acknowledgments.
-		if ack := in.acks.add(peerJob{from, d.Job}, d.Number, !j.ended); ack != nil {
+		if ack := in.acks.Add(reply.To{Peer: from, Job: d.Job}, d.Number, !j.ended); ack != nil {
 			in.loop.send(from, ack)
 		}
 	}
@@ -212,91 +212,21 @@ func (in *dispatcher) onAnnounce(now time.Time, from peer.ID, a *protocol.Announ
 		return
 	}
 	j.used = now
-	to := peerJob{from, a.Job}
-	allowed := in.replies.allow(now, to)
+	to := reply.To{Peer: from, Job: a.Job}
+	allowed := in.replies.Allow(now, to)
 	a.Want = a.Want && allowed
 	for _, d := range j.plan.Ledger.LackedBy(a) {
 		if len(d.Receipts) > 0 {
-			in.replies.record(now, to)
+			in.replies.Record(now, to)
 		}
 		in.loop.send(from, d)
 	}
 	switch {
 	case !a.Reply:
 	case allowed && j.coordinator.Ending().Diverged():
-		in.replies.record(now, to)
+		in.replies.Record(now, to)
 		in.loop.perform(now, j.coordinator.Ending().Announce(from, true, false))
 	case j.plan.Ledger.Lacks(a):
 		in.loop.send(from, j.plan.Ledger.Announce(true, false))
 	}
-}
-
-// peerJob identifies the exchange with one peer about one job.
-type peerJob struct {
-	peer peer.ID
-	job  protocol.CID
-}
-
-// ackQueue batches acknowledgments, so that many small messages cost one reply.
-type ackQueue struct {
-	owed    map[peerJob]*protocol.Ack
-	flushed time.Time
-}
-
-// add queues an acknowledgment. It returns a batch to send at once if it is full or may not wait.
-func (q *ackQueue) add(to peerJob, number uint64, mayWait bool) *protocol.Ack {
-	if q.owed == nil {
-		q.owed = map[peerJob]*protocol.Ack{}
-	}
-	ack := q.owed[to]
-	if ack == nil {
-		ack = &protocol.Ack{Job: to.job}
-		q.owed[to] = ack
-	}
-	if ack.Numbers = append(ack.Numbers, number); mayWait && len(ack.Numbers) < protocol.MaxAcks {
-		return nil
-	}
-	delete(q.owed, to)
-	return ack
-}
-
-// flush sends the queued acknowledgments if they are due.
-func (q *ackQueue) flush(now time.Time, send func(peer.ID, protocol.Message)) {
-	if len(q.owed) == 0 || now.Sub(q.flushed) < protocol.AckEvery {
-		return
-	}
-	q.flushed = now
-	for to, ack := range q.owed {
-		send(to.peer, ack)
-	}
-	clear(q.owed)
-}
-
-const (
-	// replyEvery is how often one peer may get all the receipts of a job that it lacks. Honest peers
-	// ask every protocol.DigestEvery, and when the members change.
-	replyEvery = protocol.DigestEvery / 2
-	// maxReplies bounds the replies that are remembered. While there are this many, others must wait.
-	maxReplies = 16384
-)
-
-// replyLimiter limits how often each peer gets the receipts of each job.
-type replyLimiter struct{ last map[peerJob]time.Time }
-
-func (r *replyLimiter) allow(now time.Time, to peerJob) bool {
-	if at, known := r.last[to]; known {
-		return now.Sub(at) >= replyEvery
-	}
-	if len(r.last) >= maxReplies {
-		maps.DeleteFunc(r.last, func(_ peerJob, at time.Time) bool { return now.Sub(at) >= replyEvery })
-	}
-	return len(r.last) < maxReplies
-}
-
-// record records a reply that allow permitted.
-func (r *replyLimiter) record(now time.Time, to peerJob) {
-	if r.last == nil {
-		r.last = map[peerJob]time.Time{}
-	}
-	r.last[to] = now
 }

@@ -39,10 +39,11 @@ func passesKeys(n *scheduler.Node) bool {
 // isWorker reports whether a node meets the requirements of a job with secrets, and can or could decrypt them. It
 // ignores what the node does at the moment. A stage that only combines results has no requirements, and does not count.
 func isWorker(n *scheduler.Node, m *protocol.Manifest) bool {
-	inService := scheduler.Node{ID: n.ID, Has: n.Has, NoWork: n.NoWork, NoSubmit: n.NoSubmit, Guest: n.Guest}
+	withKey := *n
+	withKey.LacksKey = false
 	for stage := range m.Stages {
 		needs := scheduler.NeedsOf(m, stage)
-		if len(m.Stages[stage].Steps) > 0 && needs.Recipients != nil && inService.Can(needs) == "" {
+		if len(m.Stages[stage].Steps) > 0 && needs.Recipients != nil && withKey.Assess(needs).Obstacle.Passes() {
 			return true
 		}
 	}

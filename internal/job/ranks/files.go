@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/meshnode/meshnode/internal/base/merge"
 	"github.com/meshnode/meshnode/internal/base/sorting"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 )
@@ -153,10 +154,16 @@ func mergeFiles(ranks []*returned) *mergedFiles {
 	return m
 }
 
+// outcomeOf applies the rule of package merge to the version that has a name, and another rank's version or removal.
+func outcomeOf(taken, v *version) merge.Outcome {
+	isEqual := !v.Removed && taken.equals(v)
+	return merge.Path{OursChanged: !taken.isUntouched(), TheirsChanged: v.Removed || !v.isUntouched(), Equal: isEqual}.Outcome()
+}
+
 // add gives a version its name, and reports false if a different one is in the way.
 func (m *mergedFiles) add(v *version) bool {
 	if taken := m.files[v.Name]; taken != nil {
-		return taken.equals(v)
+		return outcomeOf(taken, v) == merge.Same
 	}
 	if m.isBelowFile(v.Name) || !v.Folder && m.parents[v.Name] {
 		return false
@@ -170,7 +177,7 @@ func (m *mergedFiles) add(v *version) bool {
 
 // isBelowFile reports whether one of a name's directories is a file or a link instead.
 func (m *mergedFiles) isBelowFile(name string) bool {
-	for dir := path.Dir(name); dir != "."; dir = path.Dir(dir) {
+	for dir := range merge.Parents(name) {
 		if v := m.files[dir]; v != nil && !v.Folder {
 			return true
 		}
@@ -179,8 +186,8 @@ func (m *mergedFiles) isBelowFile(name string) bool {
 }
 
 func (m *mergedFiles) remove(v *version) {
-	switch {
-	case m.files[v.Name] != nil:
+	switch taken := m.files[v.Name]; {
+	case taken != nil && outcomeOf(taken, v) == merge.Conflict:
 		m.revived = append(m.revived, v.Name)
 	case !m.parents[v.Name] && m.removals[v.Name] == nil:
 		m.removals[v.Name] = v
@@ -190,7 +197,7 @@ func (m *mergedFiles) remove(v *version) {
 // isSuperseded reports whether another rank has changed, replaced or removed an untouched input.
 func (m *mergedFiles) isSuperseded(v *version) bool {
 	if taken := m.files[v.Name]; taken != nil {
-		return !taken.isUntouched()
+		return outcomeOf(taken, v) == merge.Ours
 	}
 	isReplaced := m.isBelowFile(v.Name) || !v.Folder && m.parents[v.Name]
 	return isReplaced || m.removals[v.Name] != nil

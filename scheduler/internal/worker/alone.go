@@ -16,37 +16,43 @@ import (
 // coordinator asks again within that time.
 const clearFor = 3 * timing.FullWait
 
-// refusalForSuspect returns why the worker declines the offer of a suspect, or "".
-func (w *Worker) refusalForSuspect(now time.Time, t *protocol.Turn) string {
+// suspects keeps other tasks away from those of one worker.
+type suspects struct {
+	w          *Worker
+	clearUntil time.Time // see clearFor
+}
+
+// refusal returns why the worker declines the offer of a suspect, or "".
+func (s *suspects) refusal(now time.Time, t *protocol.Turn) string {
 	if !t.Alone {
 		return ""
 	}
-	w.clearUntil = now.Add(clearFor)
-	if w.clashes(t) {
+	s.clearUntil = now.Add(clearFor)
+	if s.clashes(t) {
 		return "the task must run alone after a crash, and other functions still run here"
 	}
 	return ""
 }
 
-// awaitsSuspect reports whether a ticket is passed over, and keeps its place, because a suspect runs or is about to.
-func (w *Worker) awaitsSuspect(now time.Time, t *ticket) bool {
-	return t.turn.InProcess && !t.turn.Alone && (now.Before(w.clearUntil) || w.clashes(&t.turn))
+// holdBack reports whether a ticket is passed over, and keeps its place, because a suspect runs or is about to.
+func (s *suspects) holdBack(now time.Time, t *ticket) bool {
+	return t.turn.InProcess && !t.turn.Alone && (now.Before(s.clearUntil) || s.clashes(&t.turn))
 }
 
 // clashes reports whether a task must not start beside the running ones.
-func (w *Worker) clashes(t *protocol.Turn) bool {
+func (s *suspects) clashes(t *protocol.Turn) bool {
 	excludes := func(x workItem) bool { return x.turn.InProcess && (x.turn.Alone || t.Alone) }
-	return t.InProcess && slices.ContainsFunc(w.running, excludes)
+	return t.InProcess && slices.ContainsFunc(s.w.running, excludes)
 }
 
 // mustGiveBack reports whether the next queued task clashes with a running one, as after a late award or a steal.
-func (w *Worker) mustGiveBack(now time.Time, x *workItem) bool {
-	clashes := w.clashes(&x.turn)
+func (s *suspects) mustGiveBack(now time.Time, x *workItem) bool {
+	clashes := s.clashes(&x.turn)
 	switch {
 	case x.turn.Alone && clashes:
-		w.clearUntil = now.Add(clearFor)
+		s.clearUntil = now.Add(clearFor)
 	case x.turn.Alone:
-		w.clearUntil = time.Time{}
+		s.clearUntil = time.Time{}
 	}
 	return clashes
 }

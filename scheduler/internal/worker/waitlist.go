@@ -115,7 +115,7 @@ func (l *waitlist) noteOffer(now time.Time, o *protocol.Offer) {
 // holdsBack reports whether a ticket must wait whatever room there is.
 func (w *Worker) holdsBack(now time.Time, t *ticket) bool {
 	isGathering := !t.builtin && now.Before(w.waitlist.opens)
-	return isGathering || w.awaitsSuspect(now, t)
+	return isGathering || w.suspects.holdBack(now, t)
 }
 
 // forecastBefore returns the forecast after the tickets that precede t, and their number.
@@ -135,7 +135,7 @@ func (w *Worker) forecastBefore(now time.Time, t *ticket) (*forecast, int) {
 // serveAll serves some tickets, other than those that are passed over.
 func (f *forecast) serveAll(tickets []*ticket) {
 	for i := 0; i < len(tickets) && !f.settled(); i++ {
-		if !f.w.waitlist.silent[tickets[i].coordinator] && !f.w.awaitsSuspect(f.now, tickets[i]) {
+		if !f.w.waitlist.silent[tickets[i].coordinator] && !f.w.suspects.holdBack(f.now, tickets[i]) {
 			f.serve(tickets[i])
 		}
 	}

@@ -69,15 +69,15 @@ type Worker struct {
 	calls    callSlots
 	seats    seating
 	preempt  preemption
+	suspects suspects
 	leases   map[uint64]*lease
 	thief    thief
 	lifeline []lifeline
 
-	declined   declinedJobs
-	clearUntil time.Time // see clearFor
-	draining   bool      // it accepts no more tasks
-	paused     bool      // it accepts no tasks or calls until Resume
-	full       string    // the reason that there is no space for results, or ""
+	declined declinedJobs
+	draining bool   // it accepts no more tasks
+	paused   bool   // it accepts no tasks or calls until Resume
+	full     string // the reason that there is no space for results, or ""
 }
 
 type reservation struct {
@@ -130,6 +130,7 @@ func NewWorkerWith(has protocol.Needs, rng *rand.Rand) *Worker {
 	}
 	w.seats.w = w
 	w.preempt.w = w
+	w.suspects.w = w
 	return w
 }
 
@@ -138,7 +139,7 @@ func NewWorkerWith(has protocol.Needs, rng *rand.Rand) *Worker {
 func (w *Worker) Offered(now time.Time, from peer.ID, o *protocol.Offer, missing int64, refusal string) []effect.Effect {
 	w.expire(now)
 	w.waitlist.heardFrom(from)
-	refusal = cmp.Or(refusal, w.refusalForSuspect(now, &o.Turn))
+	refusal = cmp.Or(refusal, w.suspects.refusal(now, &o.Turn))
 	if d, ok := w.declined[o.Job]; ok {
 		refusal = d.why
 	}
@@ -297,7 +298,7 @@ func (w *Worker) fill(now time.Time) []effect.Effect {
 		grant, free := w.pool.Find(d.Request)
 		fits := free && cores+d.cores <= w.slots
 		taken := !free && d.Exclusive() && !w.preempt.couldFree(d)
-		if taken || w.mustGiveBack(now, &next) || w.preempt.hasLostRoom(&next, fits) {
+		if taken || w.suspects.mustGiveBack(now, &next) || w.preempt.hasLostRoom(&next, fits) {
 			w.queue = w.queue[1:]
 			back.add(next.job, next.task)
 			continue

@@ -1,0 +1,25 @@
+package reply
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+)
+
+func TestReplyLimiterIsBounded(t *testing.T) {
+	var r Limiter
+	now := time.Unix(1e9, 0)
+	for i := range maxReplies + 10 {
+		to := To{Peer: peer.ID(fmt.Sprint(i))}
+		if allowed := r.Allow(now, to); allowed != (i < maxReplies) {
+			t.Fatalf("reply %d: allowed=%v", i, allowed)
+		} else if allowed {
+			r.Record(now, to)
+		}
+	}
+	if allowed := r.Allow(now.Add(Every), To{Peer: "late"}); !allowed || len(r.last) != 0 {
+		t.Errorf("after the period: allowed=%v, and %d replies are remembered", allowed, len(r.last))
+	}
+}
