@@ -143,7 +143,7 @@ func (c Case) setPatience(r *Ruling, failed []*protocol.Fact) {
 	case r.Insists:
 		r.Patience = maxPatience
 	default:
-		repeats := len(failed) - len(c.nodesOf(failed))
+		repeats := max(0, len(failed)-len(c.nodesOf(failed))) // a run with ranks may name two nodes
 		r.Patience = timing.Backoff(minPatience, repeats, maxPatience)
 	}
 }

@@ -106,3 +106,14 @@ func TestBlame(t *testing.T) {
 		}
 	}
 }
+
+func TestFailureOfRankCountsAgainstItsNode(t *testing.T) {
+	m := &protocol.Manifest{Level: protocol.CurrentLevel, Ranks: protocol.Ranks{Nodes: 2}, Policy: protocol.Policy{Tries: 3}}
+	runs := runsOf("a:again")
+	runs[0].Run.Rank = "b"
+
+	r := Judge(Case{Manifest: m, Runs: runs, Capable: []peer.ID{"a", "b", "c"}, Blame: NewBlame(m)})
+	if r.Tried["a"] || !r.Tried["b"] || r.Patience != minPatience {
+		t.Errorf("got %+v", r)
+	}
+}
