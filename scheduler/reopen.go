@@ -114,7 +114,7 @@ func (s *Steward) objectToEnd(now time.Time, end *protocol.Fact, w Witness, o *o
 		s.defend(k, w, o)
 	}
 	// A coordinator that was in touch until now may simply have had a run's end before this node.
-	authorWasAway := end.By != s.self && now.Sub(s.role.heard[end.By]) >= protocol.ClaimTTL
+	authorWasAway := end.By != s.self && now.Sub(s.role.lastHeard(end.By)) >= protocol.ClaimTTL
 	for _, k := range sortedKeys(s.claims.primary.of) {
 		by, live := s.rivals.liveRun(now, k)
 		if !live || !contradicts(k) {

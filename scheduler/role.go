@@ -17,17 +17,17 @@ import (
 //     makes this node take over from one that it has had no time to hear.
 //   - After a takeover, this node only collects claims until since.
 type role struct {
-	node         peer.ID               // this node
-	coordinators []peer.ID             // in rank order
-	ranked       time.Time             // when coordinators last changed
-	heard        map[peer.ID]time.Time // the last heartbeat of each other coordinator
-	awake        time.Time             // this node stays passive until then; see Steward.Woke
+	node         peer.ID                // this node
+	coordinators []peer.ID              // in rank order
+	ranked       time.Time              // when coordinators last changed
+	heard        map[peer.ID]*time.Time // the last heartbeat of each other coordinator
+	awake        time.Time              // this node stays passive until then; see Steward.Woke
 	acting       bool
 	since        time.Time // when this node became active, plus the timeout of a takeover
 	steppedDown  time.Time // when it last became passive
 }
 
-func newRole(self peer.ID) role { return role{node: self, heard: map[peer.ID]time.Time{}} }
+func newRole(self peer.ID) role { return role{node: self, heard: map[peer.ID]*time.Time{}} }
 
 func (r *role) setCoordinators(now time.Time, ids []peer.ID) {
 	if !slices.Equal(ids, r.coordinators) {
@@ -43,7 +43,13 @@ func (r *role) expectSilence(now time.Time) {
 	}
 }
 
-func (r *role) heardFrom(now time.Time, id peer.ID) { r.heard[id] = now }
+// lastHeard returns when another coordinator last sent a heartbeat, or the zero time.
+func (r *role) lastHeard(id peer.ID) time.Time {
+	if last := r.heard[id]; last != nil {
+		return *last
+	}
+	return time.Time{}
+}
 
 // hasTurn reports whether this node is a coordinator, and every higher-ranked one has been silent for
 // protocol.RankWait.
@@ -65,7 +71,7 @@ func (r *role) silence(now time.Time, id peer.ID) time.Duration {
 	if !slices.Contains(r.coordinators, id) || !slices.Contains(r.coordinators, r.node) {
 		return 0
 	}
-	return min(now.Sub(r.heard[id]), now.Sub(r.ranked))
+	return min(now.Sub(r.lastHeard(id)), now.Sub(r.ranked))
 }
 
 // heardSince reports whether another coordinator has sent a heartbeat since the given time.

@@ -29,7 +29,7 @@ func TestEveryNodeReportsWaitReason(t *testing.T) {
 		want string
 	}{
 		"its label is gone": {spec: node.JobSpec{Map: function("hang"), Require: require}, kill: true, want: `the label "rare"`},
-		"all are full":      {spec: node.JobSpec{Map: function("quick"), Require: require}, busy: true, want: "full"},
+		"all are full":      {spec: node.JobSpec{Map: function("quick"), Require: require}, busy: true, want: "lacks free slots"},
 		"it pauses":         {spec: node.JobSpec{Map: function("quick"), Split: 1, Policy: protocol.Policy{Delay: time.Hour}}, want: "1h0m0s"},
 	} {
 		t.Run(name, func(t *testing.T) {

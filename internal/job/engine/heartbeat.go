@@ -22,6 +22,10 @@ type heartbeater struct {
 	sent     time.Time // of the last round
 	lists    heartbeat.JobLists
 	firstJob int // the index of the job with which the next round begins
+
+	coordinated heartbeat.Round // has only the lists of jobs
+	version     uint64          // of the open jobs in those lists
+	isTransient bool            // the lists hold for only one round
 }
 
 // sendAll tells the coordinators of this node's tasks, and its fellow coordinators, that it
@@ -76,21 +80,39 @@ func (hb *heartbeater) correctClock(generations []int64) {
 	}
 }
 
-// addCoordinated names the jobs that this node coordinates to their other coordinators. The next
-// round begins with the first job that did not fit in this one.
+// addCoordinated names the jobs that this node coordinates to their other coordinators.
 func (hb *heartbeater) addCoordinated(now time.Time, out heartbeat.Round) {
+	if hb.coordinated == nil || hb.isTransient || hb.version != hb.loop.open.version {
+		hb.listCoordinated(now)
+	}
+	for id, h := range hb.coordinated {
+		out.To(id).Jobs = h.Jobs
+	}
+}
+
+// listCoordinated sets coordinated. The next round begins with the first job that did not fit in this one.
+func (hb *heartbeater) listCoordinated(now time.Time) {
+	hb.coordinated = heartbeat.Round{}
+	hb.version = hb.loop.open.version
+	hb.isTransient = false
+
 	jobs := slices.Collect(hb.loop.open.all())
 	first, overflowed := min(hb.firstJob, len(jobs)), false
 	hb.firstJob = 0
 	for i := range jobs {
 		at := (first + i) % len(jobs)
 		coordinators := jobs[at].coordinator.Stewards()
-		if !slices.Contains(coordinators, hb.id) || jobs[at].coordinator.Waking(now) || jobs[at].coordinator.Dormant() {
+		if jobs[at].coordinator.Waking(now) {
+			hb.isTransient = true
+			continue
+		}
+		if !slices.Contains(coordinators, hb.id) || jobs[at].coordinator.Dormant() {
 			continue
 		}
 		for _, id := range coordinators {
-			if id != hb.id && !out.To(id).Coordinates(jobs[at].plan.Job) && !overflowed {
+			if id != hb.id && !hb.coordinated.To(id).Coordinates(jobs[at].plan.Job) && !overflowed {
 				hb.firstJob, overflowed = at, true
+				hb.isTransient = true
 			}
 		}
 	}
@@ -122,9 +144,10 @@ func (hb *heartbeater) receive(now time.Time, from peer.ID, p *protocol.Ping) {
 			hb.loop.loans.renew(now, from, p.Boot)
 		}
 	}
-	for _, id := range hb.lists.Jobs(now, from, p) {
+	listed, heard := hb.lists.Receive(now, from, p, hb.loop.open.version)
+	for _, id := range listed {
 		if j := hb.loop.jobs[id]; j != nil {
-			j.coordinator.Fellow(now, from)
+			j.coordinator.FollowFellow(heard, from)
 		}
 	}
 	for j := range hb.loop.open.active() {

@@ -56,6 +56,7 @@ type job struct {
 	removalsApplied int
 	arrivals        *ledger.Batch // the new records, while discardUntrusted reads the others; otherwise nil
 
+	dormant     bool // as of its last update in the loop's open jobs
 	closed      bool // it has left the loop's open jobs
 	ended       bool
 	resendUntil time.Time
@@ -124,13 +125,20 @@ func (l *loop) newJob(now time.Time, id protocol.CID, m *protocol.Manifest) *job
 	return j
 }
 
-// setNodes gives a job's coordinator the loop's view of the nodes.
-func (l *loop) setNodes(now time.Time, j *job) {
+// setNodes gives a job's coordinator the loop's view of the nodes, and reports whether the job's coordinators
+// have changed.
+func (l *loop) setNodes(now time.Time, j *job) bool {
 	j.viewIsOld = false
 	if l.Cluster.IsLocal(j.home) {
 		j.coordinator.SetMissing(l.members.missing)
 	}
+	before := j.coordinator.Stewards()
 	l.perform(now, j.coordinator.SetNodes(now, l.Keys.Mark(j.plan, l.members.candidates(j))))
+	if slices.Equal(before, j.coordinator.Stewards()) {
+		return false
+	}
+	l.open.version++
+	return true
 }
 
 // loadJob adds a job with the records from its ledger on disk. It reports false if the loop is full.
@@ -168,9 +176,7 @@ func (l *loop) trackOpen(now time.Time, j *job) {
 
 // reassign updates a job's view of the nodes, and announces the job if its coordinators change.
 func (l *loop) reassign(now time.Time, j *job) {
-	before := j.coordinator.Stewards()
-	l.setNodes(now, j)
-	if !slices.Equal(before, j.coordinator.Stewards()) {
+	if l.setNodes(now, j) {
 		l.announce(j)
 	}
 }

@@ -188,6 +188,7 @@ func (l *loop) now() time.Time {
 	l.stepped = now.Round(0) // the monotonic clock stops during a suspend
 	if slept := l.stepped.Sub(before); !before.IsZero() && slept >= suspendedAfter {
 		l.awake = now
+		l.open.version++
 		l.worker.Woke(now, slept)
 		for j := range l.open.all() {
 			l.perform(now, j.coordinator.Woke(now))

@@ -26,6 +26,9 @@ type openJobs struct {
 	awake  map[protocol.CID]*job // includes all that did not rest when they were last seen
 	sorted []*job                // of byID; nil after a change
 	swept  time.Time
+	// version changes whenever a heartbeat may have to list other jobs: one has opened or ended, has other
+	// coordinators, or has begun or ceased to be dormant, or the node has woken.
+	version uint64
 }
 
 func newOpenJobs() openJobs {
@@ -34,12 +37,14 @@ func newOpenJobs() openJobs {
 
 func (o *openJobs) add(j *job) {
 	j.closed = false
+	o.version++
 	o.byID[j.plan.Job], o.awake[j.plan.Job], o.sorted = j, j, nil
 }
 
 func (o *openJobs) remove(j *job) {
 	if !j.closed {
 		j.closed, o.sorted = true, nil
+		o.version++
 		delete(o.byID, j.plan.Job)
 		delete(o.awake, j.plan.Job)
 	}
@@ -48,6 +53,10 @@ func (o *openJobs) remove(j *job) {
 // update records whether a job rests after its coordinator has handled an event. A job for which this is
 // omitted is delayed until the next sweep.
 func (o *openJobs) update(j *job) {
+	if dormant := j.coordinator.Dormant(); dormant != j.dormant {
+		j.dormant = dormant
+		o.version++
+	}
 	if j.closed || j.coordinator.Resting() {
 		delete(o.awake, j.plan.Job)
 	} else {

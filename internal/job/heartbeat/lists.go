@@ -28,6 +28,8 @@ type JobLists struct{ peers map[peer.ID]*exchange }
 // exchange holds the lists that two nodes have last sent each other.
 type exchange struct {
 	sent, received jobList
+	version        uint64     // with which Receive last returned the received list
+	heard          *time.Time // as returned then
 
 	confirmed   uint64 // the number of the sent list that the peer has
 	confirmedAt time.Time
@@ -68,17 +70,26 @@ func (l *JobLists) Shorten(now time.Time, to peer.ID, p *protocol.Ping) {
 	}
 }
 
-// Jobs returns the jobs that a received heartbeat lists or refers to.
-func (l *JobLists) Jobs(now time.Time, from peer.ID, p *protocol.Ping) []protocol.CID {
+// Receive handles a heartbeat. It returns the jobs that this lists or refers to, unless it has returned them before
+// with the same version, which identifies the receiver's own set of jobs. Heard is the time of the latest heartbeat
+// with these jobs, and later calls advance it.
+func (l *JobLists) Receive(now time.Time, from peer.ID, p *protocol.Ping, version uint64) (jobs []protocol.CID, heard *time.Time) {
 	e := l.with(now, from)
 	e.confirmed = p.Knows
 	e.confirmedAt = now
 
+	isKnown := p.Listed != 0 && p.Listed == e.received.number
 	switch {
+	case isKnown && version == e.version:
+		*e.heard = now
+		return nil, nil
+	case isKnown:
 	case len(p.Jobs) > 0:
 		e.received = jobList{number: p.Listed, jobs: p.Jobs}
-	case p.Listed == 0 || p.Listed != e.received.number:
+	default:
 		e.received = jobList{}
 	}
-	return e.received.jobs
+	e.version = version
+	e.heard = &now
+	return e.received.jobs, e.heard
 }

@@ -1,6 +1,7 @@
 package heartbeat
 
 import (
+	"maps"
 	"slices"
 	"testing"
 	"time"
@@ -12,28 +13,44 @@ func TestJobListIsLeftOutOnlyWhileThePeerHasIt(t *testing.T) {
 	var a, b JobLists
 	now := time.Unix(1e9, 0)
 	jobs := []protocol.CID{"x", "y"}
+	heard, version := map[protocol.CID]*time.Time{}, uint64(0)
 	send := func(when string, wantSent, wantKnown bool) {
 		t.Helper()
 		now = now.Add(protocol.PingEvery)
 		p := &protocol.Ping{Jobs: slices.Clone(jobs)}
 		a.Shorten(now, "b", p)
-		if got := b.Jobs(now, "a", p); len(p.Jobs) > 0 != wantSent || slices.Equal(got, jobs) != wantKnown {
-			t.Fatalf("%s: %d jobs were sent, and the peer knows of %d", when, len(p.Jobs), len(got))
+		listed, at := b.Receive(now, "a", p, version)
+		for _, job := range listed {
+			heard[job] = at
+		}
+
+		var current []protocol.CID
+		for _, job := range slices.Sorted(maps.Keys(heard)) {
+			if heard[job].Equal(now) {
+				current = append(current, job)
+			}
+		}
+		if len(p.Jobs) > 0 != wantSent || slices.Equal(current, jobs) != wantKnown {
+			t.Fatalf("%s: %d jobs were sent, and the peer has just heard of %q", when, len(p.Jobs), current)
 		}
 	}
 	answer := func() {
 		p := &protocol.Ping{}
 		b.Shorten(now, "a", p)
-		a.Jobs(now, "b", p)
+		a.Receive(now, "b", p, 0)
 	}
 
 	send("at first", true, true)
-	a.Jobs(now, "b", &protocol.Ping{})
+	a.Receive(now, "b", &protocol.Ping{}, 0)
 	send("to an earlier release", true, true)
 	answer()
 	send("after a confirmation", false, true)
 
-	jobs = append(jobs, "z")
+	clear(heard)
+	version++
+	send("after the peer has loaded the jobs", false, true)
+
+	jobs = []protocol.CID{"x", "z"}
 	send("after a change", true, true)
 	answer()
 	b = JobLists{}

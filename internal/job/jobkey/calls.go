@@ -185,9 +185,6 @@ var (
 // checkCaller fails unless a node may have a job's key. Its ID and roles are proven. Its capabilities are its own
 // word, as are those of the first recipients.
 func checkCaller(caller scheduler.Node, m *protocol.Manifest, now time.Time) error {
-	if isNodeID(caller.Has.Name) { // it would pass for the node with that ID
-		caller.Has.Name = ""
-	}
 	switch {
 	case now.After(m.RunUntil):
 		return errEnded
@@ -195,13 +192,4 @@ func checkCaller(caller scheduler.Node, m *protocol.Manifest, now time.Time) err
 		return errUnfit
 	}
 	return nil
-}
-
-// isNodeID reports whether text is the ID of some node. A short name, such as 11, may decode as one, but holds no key.
-func isNodeID(text string) bool {
-	id, err := peer.Decode(text)
-	if err == nil {
-		_, err = id.ExtractPublicKey()
-	}
-	return err == nil
 }

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/libp2p/go-libp2p/core/peer"
+
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/scheduler/internal/alloc"
 )
@@ -27,7 +29,17 @@ func (n *Node) lacks(needs *protocol.Needs) (protocol.Lack, string) {
 
 // isAmong reports whether a list of names and IDs is empty or includes the node.
 func (n *Node) isAmong(nodes []string) bool {
-	return len(nodes) == 0 || slices.Contains(nodes, n.Has.Name) || slices.Contains(nodes, n.ID.String())
+	isNamed := slices.Contains(nodes, n.Has.Name) && !isNodeID(n.Has.Name) // a node chooses its own name
+	return len(nodes) == 0 || isNamed || slices.Contains(nodes, n.ID.String())
+}
+
+// isNodeID reports whether text is the ID of some node. A short name, such as 11, may decode as one, but holds no key.
+func isNodeID(text string) bool {
+	id, err := peer.Decode(text)
+	if err == nil {
+		_, err = id.ExtractPublicKey()
+	}
+	return err == nil
 }
 
 // gpuMemory returns the memory that each of the node's count largest devices has, or 0.
