@@ -165,7 +165,8 @@ func (s *Steward) noteRest(now time.Time) {
 	isOpen := !s.plan.complete() && s.plan.Ledger.Fact(protocol.Stopped) == nil
 	mayRest := s.plan.traits.Scripts || s.auction.hasWaited(now) // short tasks leave gaps between their claims
 	blocked := s.role.inCharge(now) && (s.waiting.text != "" || s.placer.backlog().hasTickets)
-	s.waits = isOpen && mayRest && (!s.role.acting || blocked)
+	hasNothingToDo := !s.role.acting || blocked
+	s.waits = isOpen && mayRest && hasNothingToDo
 	s.restsUntil = time.Time{}
 	if !s.Resting() {
 		return

@@ -35,8 +35,8 @@ func (v *memberView) refresh(now time.Time, borrowed []scheduler.Node) (changed 
 	v.wasRemote = v.remote
 
 	same := scheduler.SameStanding
-	return !same(was.nodes, v.nodes) || !same(was.absent, v.absent) || !same(was.missing, v.missing) ||
-		!maps.EqualFunc(was.wasRemote, v.remote, same)
+	sameRegion := same(was.nodes, v.nodes) && same(was.absent, v.absent) && same(was.missing, v.missing)
+	return !sameRegion || !maps.EqualFunc(was.wasRemote, v.remote, same)
 }
 
 // refreshRemote updates the members of the other regions whose jobs have tasks here.

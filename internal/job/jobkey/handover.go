@@ -106,7 +106,8 @@ func (h *handover) findSuccessors(ctx context.Context, j Job) bool {
 			n.Guest = region != c.Home(m)
 			isAvailable := n.ID != c.ID() && !n.Offline && !n.Draining
 			isNearEnough := !n.Guest || MayBorrow(m)
-			if isAvailable && isNearEnough && isWorker(&n, m) && h.passKey(ctx, j, n.ID) {
+			isSuccessor := isAvailable && isNearEnough && isWorker(&n, m)
+			if isSuccessor && h.passKey(ctx, j, n.ID) {
 				missing--
 			}
 			if missing == 0 {

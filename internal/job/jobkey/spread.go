@@ -101,7 +101,8 @@ func (s *Service) isHolder(j Job, n *scheduler.Node) bool {
 // hasOwnWorker reports whether a job's own region has a worker in service that holds its key.
 func (s *Service) hasOwnWorker(j Job) bool {
 	return slices.ContainsFunc(j.Nodes, func(n scheduler.Node) bool {
-		return !n.Guest && !n.Draining && s.isHolder(j, &n) && isWorker(&n, j.Manifest)
+		servesHere := !n.Guest && !n.Draining
+		return servesHere && s.isHolder(j, &n) && isWorker(&n, j.Manifest)
 	})
 }
 

@@ -36,7 +36,8 @@ func (s *suspects) refusal(now time.Time, t *protocol.Turn) string {
 
 // holdBack reports whether a ticket is passed over, and keeps its place, because a suspect runs or is about to.
 func (s *suspects) holdBack(now time.Time, t *ticket) bool {
-	return t.turn.InProcess && !t.turn.Alone && (now.Before(s.clearUntil) || s.clashes(&t.turn))
+	isNeighbor := t.turn.InProcess && !t.turn.Alone
+	return isNeighbor && (now.Before(s.clearUntil) || s.clashes(&t.turn))
 }
 
 // clashes reports whether a task must not start beside the running ones.

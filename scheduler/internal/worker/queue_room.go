@@ -89,7 +89,8 @@ func (f *forecast) isQueueHeld(t *ticket) bool {
 	if t.builtin && f.w.waitlist.scripts == 0 { // they end soon, so they may delay a large task
 		return f.smallWaiting
 	}
-	return f.slotsHeld || f.servedUnqueued || t.Memory > 0 && f.held != nil
+	mayTakeHeldMemory := t.Memory > 0 && f.held != nil
+	return f.slotsHeld || f.servedUnqueued || mayTakeHeldMemory
 }
 
 // queueMoves reports whether a queued task of a ticket would start soon, or wait only for its own job.

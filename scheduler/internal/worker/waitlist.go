@@ -83,7 +83,8 @@ func (w *Worker) admit(now time.Time, from peer.ID, o *protocol.Offer, d demand,
 		starting, _ := f.take(t, want)
 		bid.Tasks = max(starting, queueRoom)
 	}
-	if bid.Tasks == 0 && t.builtin && !isHeldBack && w.canBidSpareSlot() {
+	mayUseSpare := t.builtin && !isHeldBack
+	if bid.Tasks == 0 && mayUseSpare && w.canBidSpareSlot() {
 		bid.Tasks = 1
 		bid.Start = leadTime // so that an idle node is preferred
 	}
