@@ -50,6 +50,9 @@ func (s *Steward) declined(n *Node, needs protocol.Needs, next protocol.Key, hel
 	if why == "" && held > 0 {
 		why = "it already holds a task of this job"
 	}
+	if why == "" && s.retries.rule(next).Tried[n.ID] {
+		why = "the task has failed there, and prefers another node"
+	}
 	return protocol.Candidate{Node: n.ID, Obstacle: protocol.ObstacleBusy, Reason: why}
 }
 

@@ -197,7 +197,9 @@ func (p *Plan) Runs() []protocol.TaskRun {
 		}
 	})
 	for _, k := range p.Ledger.facts.failedTasks() {
-		for _, f := range p.Ledger.Failures(k) {
+		failures := p.Ledger.Failures(k)
+		slices.SortStableFunc(failures, func(a, b *protocol.Fact) int { return a.At.Compare(b.At) })
+		for _, f := range failures {
 			out = append(out, protocol.TaskRun{
 				Task: k, Stage: p.Manifest.Stages[k.Stage].Name, Worker: f.By, Failed: f.Run.Text, Log: f.Run.Log, Tail: f.Run.Tail,
 				Item: f.Run.Item, Unavailable: worker.IsUnavailable(f.Run), Withdrawn: f.Run.IsWithdrawal(),

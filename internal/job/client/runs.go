@@ -118,7 +118,7 @@ func (c *Client) Logs(ctx context.Context, job protocol.CID, each func(api.LogEn
 	if err != nil {
 		return err
 	}
-	for _, r := range c.Runs(ctx, s) {
+	for _, r := range withResultsLast(c.Runs(ctx, s)) {
 		err := each(api.LogEntry{
 			Task: r.Task.String(), Stage: r.Stage, Worker: r.Worker, Took: r.Took, Failed: r.Failed, Interrupted: r.Interrupted,
 			Log: c.Log(ctx, r), CommandsFailed: r.Outcome().FailedItems, Unavailable: r.Unavailable,
@@ -129,6 +129,18 @@ func (c *Client) Logs(ctx context.Context, job protocol.CID, each func(api.LogEn
 		}
 	}
 	return nil
+}
+
+// withResultsLast moves the finished runs of each task behind its other runs, which were earlier attempts.
+func withResultsLast(runs []protocol.TaskRun) []protocol.TaskRun {
+	rank := func(r protocol.TaskRun) int {
+		if r.Result.Defined() {
+			return 1
+		}
+		return 0
+	}
+	sorting.StableBy(runs, func(a, b protocol.TaskRun) int { return cmp.Or(a.Task.Compare(b.Task), rank(a)-rank(b)) })
+	return runs
 }
 
 // Log returns the log of a run, or only its tail if the stored log is unavailable.

@@ -69,6 +69,9 @@ func incomplete(st api.JobStatus, names render.Names) error {
 	if st.State == protocol.StateFailed {
 		err = fmt.Errorf("%w: %s", err, render.Printable(names.Replace(st.Error)))
 	}
+	if st.Cause == protocol.CauseDependency {
+		return clierr.WithHint(err, "retry the dependency, and then this job with: meshnode job retry "+st.Job.String()+" --after NEW")
+	}
 	return clierr.WithHint(err, "run what is missing with: meshnode job retry "+st.Job.String())
 }
 

@@ -69,10 +69,18 @@ func (p dataflow) description(names Names) Description {
 		Progress: Facts{p.workRow(), inputRow(st)},
 		Result:   Facts{{"result", OrDash(st.Root.String())}},
 		Order:    fmt.Sprintf("strategy %s, queue %s", st.Policy.Strategy, st.Policy.Queue),
-		Retries:  fmt.Sprintf("fails after %d node failures of one task", st.Policy.Retries),
+		Retries:  retriesText(st.Policy),
 		Repeated: repeatedFacts(st, names),
 		Trouble:  names.Replace(st.Error),
 	}
+}
+
+func retriesText(p protocol.Policy) string {
+	text := fmt.Sprintf("fails after %d node failures of one task", p.Retries)
+	if p.Tries > 1 {
+		return fmt.Sprintf("up to %d attempts, %s", p.Tries, text)
+	}
+	return text
 }
 
 func (p dataflow) workRow() []string {
