@@ -68,7 +68,7 @@ func samples(t testing.TB) []sample {
 		sampleOf(CancelCall, Cancel{Job: link("job"), Fact: signed}, CancelAnswer{by, true}),
 		sampleOf(ExplainCall, Explain{Job: link("job"), Task: &Key{Stage: 1, Index: 2}, From: 3}, ExplainAnswer{by, []Event{
 			{At: at, Kind: EventBid, Tasks: []Key{{Stage: 1}}, Peer: worker, Peers: []peer.ID{worker}},
-		}, &Now{State: "done", Text: "x"}, &Stall{Stage: 1, Declined: []Candidate{{worker, ObstacleBusy, "x"}}}}),
+		}, &Now{State: "done", Text: "x"}, nil}),
 		sampleOf(FindCall, Find{Roots: []CID{link("a")}}, FindAnswer{by, []Holders{{Peers: []peer.ID{worker}, Alone: true}, {}}}),
 		sampleOf(LendCall, Lend{Needs: needs, Slots: 3}, LendAnswer{by, []Lent{{Peer: worker, Boot: 1 << 60, Slots: 4, Load: 1, Has: needs}}}),
 		sampleOf(LookCall, Look{Names: []EntryName{name}}, entries),

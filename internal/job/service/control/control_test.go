@@ -58,10 +58,13 @@ func withFixture(t *testing.T, test func(t *testing.T, f *fixture)) {
 	clustertest.Run(t, func(t *testing.T) {
 		f := &fixture{}
 		f.mesh = clustertest.New(t, clustertest.Config{Members: members, Setup: func(m *clustertest.Member) {
-			jobs := client.New(client.Config{Cluster: m.Cluster, Local: &jobtest.States{}, Group: m.Group, Logger: m.Logger})
 			if m.Index == owner {
-				f.control = &Control{Cluster: m.Cluster, Jobs: jobs, Coordinators: f}
+				f.control = &Control{Cluster: m.Cluster, Coordinators: f}
 				f.store, f.control.Replicas = jobtest.Storage(t, m)
+			}
+			jobs := client.New(client.Config{Cluster: m.Cluster, Store: f.store, Local: &jobtest.States{}, Group: m.Group, Logger: m.Logger})
+			if m.Index == owner {
+				f.control.Jobs = jobs
 			}
 		}})
 		f.manifest = jobtest.Service(protocol.Access{
