@@ -125,7 +125,7 @@ func evict(used map[*budgetRun]int64, floor, missing int64) (*budgetRun, *Shorta
 	var largest *budgetRun
 	preemptible := int64(0)
 	for other, n := range used {
-		if other.GiveWay == nil {
+		if other.Preemptible == nil {
 			continue
 		}
 		preemptible += n
@@ -133,7 +133,7 @@ func evict(used map[*budgetRun]int64, floor, missing int64) (*budgetRun, *Shorta
 			largest = other
 		}
 	}
-	if r.GiveWay == nil && preemptible >= missing {
+	if r.Preemptible == nil && preemptible >= missing {
 		return largest, largest.preemption(used[largest])
 	}
 	return r, r.eviction(used[r], r.limit)

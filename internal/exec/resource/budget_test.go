@@ -60,10 +60,10 @@ func TestDiskExcess(t *testing.T) {
 }
 
 func TestPreemptibleRunsGiveWay(t *testing.T) {
-	run := func(reserved int64, giveWay func()) *budgetRun {
-		return &budgetRun{Share: Share{Reserved: reserved, Ceiling: 100, GiveWay: giveWay}, limit: 100}
+	run := func(reserved int64, preemptible Preemptible) *budgetRun {
+		return &budgetRun{Share: Share{Reserved: reserved, Ceiling: 100, Preemptible: preemptible}, limit: 100}
 	}
-	ordinary, a, b, reserved := run(0, nil), run(0, func() {}), run(0, func() {}), run(50, func() {})
+	ordinary, a, b, reserved := run(0, nil), run(0, idleRun{}), run(0, idleRun{}), run(50, idleRun{})
 	for name, c := range map[string]struct {
 		used     map[*budgetRun]int64
 		missing  int64
@@ -77,8 +77,12 @@ func TestPreemptibleRunsGiveWay(t *testing.T) {
 		"not if it is the largest": {map[*budgetRun]int64{ordinary: 30, a: 80}, 10, a, false},
 	} {
 		got, shortage := evict(c.used, 0, c.missing)
-		if got != c.want || (shortage.GiveWay != nil) != c.givesWay || shortage.Next == 0 {
+		if got != c.want || (shortage.Preemptible != nil) != c.givesWay || shortage.Next == 0 {
 			t.Errorf("%s: got %+v with %+v", name, got, shortage)
 		}
 	}
 }
+
+type idleRun struct{}
+
+func (idleRun) GiveWay() {}

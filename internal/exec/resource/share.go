@@ -12,16 +12,22 @@ type Share struct {
 	// Ceiling is the most that another run of the program could reserve, on any node. It is 0 if the
 	// program must not run again.
 	Ceiling int64
-	// GiveWay is set for a preemptible script. It has canceled the run's context when it returns.
-	GiveWay func()
+	// Preemptible is set for a script that gives way to other work.
+	Preemptible Preemptible
+}
+
+// Preemptible is a run that can give way to other work.
+type Preemptible interface {
+	// GiveWay returns when it has canceled the run's context.
+	GiveWay()
 }
 
 // Shortage explains why a run could not have the memory that it needed.
 type Shortage struct {
 	Text string
 	Next int64 // the bytes to reserve for another run, or 0 if there must be none
-	// GiveWay is that of the Share if the memory is for another run. The caller calls it before it kills the run.
-	GiveWay func()
+	// Preemptible is that of the Share if the memory is for another run. It must give way before the run is killed.
+	Preemptible Preemptible
 }
 
 func retryWith(next int64, why string) *Shortage {
@@ -99,6 +105,6 @@ func (s Share) eviction(used, limit int64) *Shortage {
 // preemption returns the shortage of a preemptible run that is killed in place of another run.
 func (s Share) preemption(used int64) *Shortage {
 	shortage := retryWith(max(used, s.Reserved), "other work on the node needed the program's memory")
-	shortage.GiveWay = s.GiveWay
+	shortage.Preemptible = s.Preemptible
 	return shortage
 }

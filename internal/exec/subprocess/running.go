@@ -175,8 +175,8 @@ func (t *running) watch(ctx context.Context) {
 			evicted, leave = t.memory.Join(t.child.pid())
 			defer leave()
 		case shortage := <-evicted:
-			if shortage.GiveWay != nil {
-				shortage.GiveWay()
+			if shortage.Preemptible != nil {
+				shortage.Preemptible.GiveWay()
 			}
 			t.stop(cmp.Or[error](ctx.Err(), shortageError(shortage)))
 			if t.plan.KillIfEvicted {

@@ -19,12 +19,12 @@ type Grant struct {
 	Memory int64 // bytes
 	// MemoryCeiling is the most that a retry could reserve, or 0 if there must be none.
 	MemoryCeiling int64
-	GiveWay       func() // see resource.Share
+	Preemptible   resource.Preemptible // may be nil
 }
 
 // Confine restricts a run to a grant and to the node's limits on memory and disk space.
 func (r *Runner) Confine(run subprocess.Run, g Grant) subprocess.Run {
-	run.Share = resource.Share{Budget: r.cfg.Memory, Reserved: g.Memory, Ceiling: g.MemoryCeiling, GiveWay: g.GiveWay}
+	run.Share = resource.Share{Budget: r.cfg.Memory, Reserved: g.Memory, Ceiling: g.MemoryCeiling, Preemptible: g.Preemptible}
 	if setup, ok := command.SetupOf(run.Program); ok { // a module must see the same environment on every node
 		setup.Disk = r.cfg.Disk
 		setup.GPUs = gpu.IDs(g.GPUs)

@@ -55,8 +55,18 @@ func (sr *spanRunner) grantOf(j *job, e scheduler.Start) task.Grant {
 		g.MemoryCeiling = max(sr.Cluster.Capabilities().Memory, scheduler.MemoryCeiling(m, e.Task.Stage, sr.loop.members.candidates(j)))
 	}
 	if m.Preemptible() {
-		preempt := func(now time.Time) { sr.loop.perform(now, sr.loop.worker.GiveWay(now, e.Job, e.Task)) }
-		g.GiveWay = func() { sr.loop.do(sr.Group.Context(), preempt) }
+		g.Preemptible = preemptibleRun{sr.loop, jobTask{e.Job, e.Task}}
 	}
 	return g
+}
+
+// preemptibleRun implements resource.Preemptible.
+type preemptibleRun struct {
+	loop *loop
+	jobTask
+}
+
+func (r preemptibleRun) GiveWay() {
+	l := r.loop
+	l.do(l.Group.Context(), func(now time.Time) { l.perform(now, l.worker.GiveWay(now, r.job, r.task)) })
 }
