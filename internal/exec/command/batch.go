@@ -155,6 +155,7 @@ func (h *handler) prepareCommand(t *task, e *shellcmd.Command, in io.Reader, end
 	}
 	if err == nil {
 		start.Inputs = h.dir.Inputs()
+		start.Covered = h.dir.Covered()
 		t.Notify(event{Kind: eventStarting, Start: start}.encode())
 	}
 	return err

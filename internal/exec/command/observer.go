@@ -29,6 +29,7 @@ type ScriptStart struct {
 	Returns []shellcmd.Return // the outputs in it
 	Placed  time.Time         // only the inputs have last changed before this
 	Inputs  []string          // their names, sorted
+	Covered []string          // see workspace.Dir.Covered
 	// OwnDir is the script's shellcmd.Command.OwnCheckpointDir.
 	OwnDir string
 	// WorkDir is its shellcmd.Command.WorkDir. It is empty for a Single, whose user writes only the outputs.

@@ -64,7 +64,7 @@ func returnRemovals(e *shellcmd.Command, dir *workspace.Dir, w *shellcmd.ReportW
 		as, selected := removalAs(e, name, removed)
 		if !selected {
 			others = append(others, name)
-		} else if err := w.File(shellcmd.File{Name: as, Removed: true, Was: dir.Input(name)}, nil); err != nil {
+		} else if err := w.File(shellcmd.File{Name: as, Removed: true, Was: dir.Original(name)}, nil); err != nil {
 			return err
 		}
 	}

@@ -159,13 +159,36 @@ func (e *entry) isInput() bool {
 // Input returns the version of an input that the task got. It is nil for any other name, and if it is unknown.
 func (d *Dir) Input(name string) *shellcmd.Version {
 	if e := d.entries[name]; e != nil && e.role != restored {
-		f := e.File.File
-		if f.IsRegular() {
-			f.Size = e.stamp.Size // a shipped file is listed without it
-		}
-		return f.Version()
+		return e.version()
 	}
 	return nil
+}
+
+// Original is like Input, but also knows the inputs that restored files have replaced.
+func (d *Dir) Original(name string) *shellcmd.Version {
+	if e := d.entries[name]; e != nil && e.covers != nil {
+		return e.covers.version()
+	}
+	return d.Input(name)
+}
+
+func (e *entry) version() *shellcmd.Version {
+	f := e.File.File
+	if f.IsRegular() {
+		f.Size = e.stamp.Size // a shipped file is listed without it
+	}
+	return f.Version()
+}
+
+// Covered returns the names of the inputs that restored files have replaced. They are not among Inputs, but the task
+// can still remove them.
+func (d *Dir) Covered() (names []string) {
+	for name, e := range d.entries {
+		if e.covers != nil {
+			names = append(names, name)
+		}
+	}
+	return names
 }
 
 // Origin returns File.New and File.Was for an entry. It looks no further up than to one of the given roots.
@@ -189,7 +212,9 @@ func (d *Dir) isDir(name string) bool {
 
 // Removed returns the sorted inputs that the task removed or renamed.
 func (d *Dir) Removed() (names []string) {
-	for _, name := range d.Inputs() {
+	inputs := append(d.Inputs(), d.Covered()...)
+	slices.Sort(inputs)
+	for _, name := range inputs {
 		_, err := os.Lstat(d.local(name))
 		if filetree.IsAbsent(err) { // one that is out of reach may still exist
 			names = append(names, name)

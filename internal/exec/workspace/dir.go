@@ -38,6 +38,7 @@ type entry struct {
 	state dirState       // of a directory
 
 	withheld bool
+	covers   *entry // of a restored file or link, the input that it has replaced, if any
 }
 
 // Dir is the directory of one slot. A task calls Open, then any of Share, Add and Restore, then Seal,
@@ -99,7 +100,11 @@ func (d *Dir) Restore(files []File) (between time.Time, err error) {
 	filetree.AwaitTick()
 	d.fresh = false
 	for _, f := range files {
-		if err := d.place(&entry{File: f, role: restored}, filetree.Content{Path: f.Path, Move: true}); err != nil {
+		e := &entry{File: f, role: restored}
+		if old := d.entries[f.Name]; old.isInput() && !old.Folder && !f.Folder {
+			e.covers = old
+		}
+		if err := d.place(e, filetree.Content{Path: f.Path, Move: true}); err != nil {
 			return between, err
 		}
 	}

@@ -113,7 +113,7 @@ func openScriptDir(start command.ScriptStart, restored versions) (*scriptDir, er
 		restored = versions{}
 	}
 	// A restored file may cover an input, which must not reappear after the script has removed that file.
-	removable := slices.Clone(start.Inputs)
+	removable := slices.Concat(start.Inputs, start.Covered)
 	for name := range restored {
 		if _, inOwnDir := shellcmd.Below(name, start.OwnDir); inOwnDir {
 			removable = append(removable, name)
