@@ -154,7 +154,14 @@ func (r *retries) received(now time.Time, receipt *protocol.Receipt) {
 
 // delayed reports whether task k must not be retried yet.
 func (r *retries) delayed(now time.Time, k protocol.Key) bool {
-	return r.inputs[k].until.After(now) || r.attempts[k].After(now)
+	return r.inputs[k].until.After(now) || r.attempts[k].After(now) || r.awaitsVerdict(now, k)
+}
+
+// awaitsVerdict reports whether task k would have been given up, if this node could not be cut off. Further runs would
+// change nothing, and follow each other without a pause.
+func (r *retries) awaitsVerdict(now time.Time, k protocol.Key) bool {
+	hasFailed := len(r.plan.Ledger.facts.runs[k]) > 0
+	return hasFailed && r.cluster.mayBePartitioned(now) && r.rule(k).Fatal != nil
 }
 
 // nodeJoined ends the waits for inputs, because the new node may have a missing input.

@@ -172,6 +172,9 @@ func (r *retries) whyWaiting(now time.Time) wait {
 
 // whyPatient explains that task k waits for another node.
 func (r *retries) whyPatient(now time.Time, k protocol.Key) wait {
+	if r.awaitsVerdict(now, k) {
+		return wait{fmt.Sprintf("task %s has failed, and the job fails soon unless other nodes return", k), protocol.CauseOther}
+	}
 	failedAt, hasFailed := r.failedAt[k]
 	if !hasFailed || now.Sub(failedAt) < idleDelay || r.inputs[k].times > 0 {
 		return wait{}

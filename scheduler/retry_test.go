@@ -57,6 +57,9 @@ func TestPartitionedCoordinatorDoesNotFailJob(t *testing.T) {
 	if text := concluded(s.Tick(now.Add(partitionWait / 2))); text != "" {
 		t.Fatalf("failed the job during a partition: %s", text)
 	}
+	if !s.retries.delayed(now.Add(partitionWait/2), protocol.Key{}) {
+		t.Error("the task runs again while its verdict is put off")
+	}
 	if concluded(s.Tick(now.Add(2*partitionWait))) == "" {
 		t.Fatal("a lone coordinator never fails the job")
 	}

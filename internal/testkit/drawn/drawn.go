@@ -156,7 +156,8 @@ func parseSeeds(text string, limit time.Duration) (iter.Seq[uint64], error) {
 	}, nil
 }
 
-// playFiles plays saved stories, and shows each step with -v. It leaves out those that need the other driver.
+// playFiles plays saved stories, and shows the steps of those that fail, or of all with -v. It leaves out those
+// that need the other driver.
 func (r *runner) playFiles(pattern string) {
 	paths, err := filepath.Glob(pattern)
 	if err != nil {
@@ -182,7 +183,9 @@ func (r *runner) playFiles(pattern string) {
 
 		p := r.playInChild(s)
 		known, unknown := r.classify(p.Failures)
-		r.t.Logf("%s has the known failures %q:\n%s", path, known, p.log)
+		if testing.Verbose() || len(unknown) > 0 { // the steps of all stories would bury those of the one that fails
+			r.t.Logf("%s has the known failures %q:\n%s", path, known, p.log)
+		}
 		for _, f := range unknown {
 			r.t.Errorf("%s: %s", path, f)
 		}

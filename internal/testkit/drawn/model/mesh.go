@@ -16,6 +16,7 @@ type Mesh struct {
 	Jobs   []*Job // in the order of their submission
 	faults []*fault
 	values map[Entry][]string // see store.go
+	reads  []time.Time        // see NoteRead
 }
 
 // Node is a machine, and the user who works there.

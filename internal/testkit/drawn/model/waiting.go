@@ -143,10 +143,13 @@ func (q queue) checkMessages(samples []Sample) []Failure {
 	return nil
 }
 
-// isSteady reports whether no job has arrived during a period, and no run has begun or ended.
+// NoteRead records that a user has read a job's result and logs, which costs messages that no waiting job has caused.
+func (m *Mesh) NoteRead(now time.Time) { m.reads = append(m.reads, now) }
+
+// isSteady reports whether no job has arrived during a period, no run has begun or ended, and no result was read.
 func (q queue) isSteady(from, to time.Time) bool {
 	isWithin := func(t time.Time) bool { return t.After(from) && !t.After(to) }
 	hasArrivals := slices.ContainsFunc(q.Jobs, func(j *Job) bool { return isWithin(j.Submitted) })
 	hasChanges := slices.ContainsFunc(q.runs, func(r Run) bool { return isWithin(r.Began) || isWithin(r.Ended) })
-	return !hasArrivals && !hasChanges
+	return !hasArrivals && !hasChanges && !slices.ContainsFunc(q.reads, isWithin)
 }

@@ -97,6 +97,7 @@ func (p *player) inspect(j *model.Job, n *model.Node, s status) (_ model.Outcome
 	if j.Kind() != story.Call {
 		args = append(args, "--files", dir)
 	}
+	p.mesh.NoteRead(time.Now())
 	reply := p.run(n, args...)
 	log := p.run(n, "job", "logs", j.ID)
 	result := model.Result{
