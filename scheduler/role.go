@@ -66,14 +66,6 @@ func (r *role) hasTurn(now time.Time) bool {
 	return true
 }
 
-// earliestTurn returns a time before which this node cannot have its turn, unless the coordinators change.
-func (r *role) earliestTurn() time.Time {
-	if len(r.coordinators) == 0 || r.coordinators[0] == r.node {
-		return time.Time{}
-	}
-	return r.lastHeard(r.coordinators[0]).Add(protocol.RankWait)
-}
-
 // silence returns how long another coordinator has owed this one a heartbeat. It is 0 for any other node.
 func (r *role) silence(now time.Time, id peer.ID) time.Duration {
 	if !slices.Contains(r.coordinators, id) || !slices.Contains(r.coordinators, r.node) {

@@ -148,18 +148,11 @@ func (s *Steward) Resting() bool {
 	return s.waits && s.claims.empty() && !s.placer.backlog().awaitsBids
 }
 
-// RestsUntil returns the time before which a resting coordinator needs no periodic Tick at all. An active one must have
-// a ticket on every node that could run the job, and a passive one must hear from a node that ranks before it.
-// Otherwise, and after SetNodes, it returns the zero time.
+// RestsUntil returns the time before which a resting coordinator needs no periodic Tick at all, because the job has a
+// ticket on every node that could run it. Otherwise, and after SetNodes, it returns the zero time.
 func (s *Steward) RestsUntil() time.Time {
-	switch {
-	case !s.Resting():
+	if !s.Resting() || !s.role.acting {
 		return time.Time{}
-	case s.role.acting:
-		return s.restsUntil
-	}
-	if turn := s.role.earliestTurn(); turn.Before(s.restsUntil) {
-		return turn
 	}
 	return s.restsUntil
 }
@@ -180,12 +173,7 @@ func (s *Steward) noteRest(now time.Time) {
 	}
 
 	s.claims.forgetHeartbeats() // without heartbeats, these would be outdated when a task is awarded
-	hasTimers := s.plan.traits.Standing || !s.plan.Manifest.Schedule.IsZero() || s.cluster.portables[s.self]
-	switch {
-	case len(s.rivals.suspects) > 0: // they are examined at the next tick
-	case !s.role.acting && !hasTimers:
-		s.restsUntil = now.Add(maxRest)
-	case s.role.acting && s.waiting.text == "" && !s.plan.traits.Standing:
+	if s.waiting.text == "" && !s.plan.traits.Standing {
 		s.restsUntil = s.auction.nextRenewal(now)
 	}
 }

@@ -19,7 +19,7 @@ import (
 // The time doubles with each move. Promises are estimates, so the job could otherwise move forever.
 const minHold = 5 * time.Second
 
-// maxRest bounds the time between two ticks of a job that rests, and so the delay of its deadline.
+// maxRest bounds the time between two ticks of a job that has all its tickets, and so the delay of its deadline.
 const maxRest = 15 * time.Second
 
 // tickets is a coordinator's view of its job's places on the waitlists of workers. A job that waits has one ticket
