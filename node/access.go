@@ -6,9 +6,9 @@ import (
 	"net"
 
 	"github.com/meshnode/meshnode/api"
-	"github.com/meshnode/meshnode/internal/job/access"
-	"github.com/meshnode/meshnode/internal/job/access/caller"
-	"github.com/meshnode/meshnode/internal/job/access/locate"
+	"github.com/meshnode/meshnode/internal/feature/access/caller"
+	"github.com/meshnode/meshnode/internal/feature/access/locate"
+	"github.com/meshnode/meshnode/internal/feature/access/sshserver"
 	"github.com/meshnode/meshnode/internal/net/pipes"
 	"github.com/meshnode/meshnode/internal/net/rpc"
 )
@@ -61,19 +61,19 @@ func (n *Node) DialJob(ctx context.Context, ref TaskRef, port int) (net.Conn, er
 }
 
 // openAccess connects the server to the mesh, and creates the services that enter scripts on any node.
-func (n *Node) openAccess(server *access.Server) {
+func (n *Node) openAccess(server *sshserver.Server) {
 	n.finder = &locate.Finder{
 		Cluster: n.cluster, Store: n.store, Replicas: n.replicas, Jobs: n.jobs, Batch: n.batch, Attempts: n.ranks.Attempts,
 		Members: n.mesh.Admitted, Polls: &locate.Polls{},
 	}
 	server.Delegations = n.finder
-	n.finder.Endpoint = pipes.Listen(n.cluster, n.group, pipes.Protocols{Resumable: access.Protocol}, func(stream pipes.Stream) {
+	n.finder.Endpoint = pipes.Listen(n.cluster, n.group, pipes.Protocols{Resumable: sshserver.Protocol}, func(stream pipes.Stream) {
 		if leave, ok := n.group.Enter(); ok { // otherwise the endpoint aborts the stream
 			defer leave()
 			server.Serve(n.group.Context(), stream)
 		}
 	})
-	rpc.Handle(n.wire, access.Call, server.Describe)
+	rpc.Handle(n.wire, sshserver.Call, server.Describe)
 	n.callers = caller.NewSet(n.finder, n.group)
 }
 

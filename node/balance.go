@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"net"
 
-	"github.com/meshnode/meshnode/internal/job/access/balance"
-	"github.com/meshnode/meshnode/internal/job/access/caller"
+	"github.com/meshnode/meshnode/internal/feature/access/caller"
+	"github.com/meshnode/meshnode/internal/feature/services/balance"
 )
 
 // ForwardService balances the connections of a listener over the ready replicas of a service, and follows its

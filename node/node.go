@@ -13,7 +13,7 @@ import (
 	"github.com/meshnode/meshnode/internal/doctor/checkup"
 	"github.com/meshnode/meshnode/internal/exec/command"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
-	"github.com/meshnode/meshnode/internal/exec/wasm"
+	"github.com/meshnode/meshnode/internal/feature/wasm/wasi"
 )
 
 // Node is one peer of a mesh.
@@ -140,4 +140,4 @@ func (n *Node) ID() peer.ID { return n.mesh.ID() }
 
 // ServeChild serves tasks and never returns if this process was started as the child of a node.
 // Otherwise it returns at once. Call it at the start of main.
-func ServeChild() { subprocess.ServeIfChild(wasm.Kind, command.Kind) }
+func ServeChild() { subprocess.ServeIfChild(wasi.Kind, command.Kind) }

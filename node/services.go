@@ -41,9 +41,9 @@ import (
 	"github.com/meshnode/meshnode/internal/exec/tenant"
 	"github.com/meshnode/meshnode/internal/exec/usage"
 	"github.com/meshnode/meshnode/internal/exec/workspace"
-	"github.com/meshnode/meshnode/internal/job/access"
-	"github.com/meshnode/meshnode/internal/job/access/caller"
-	"github.com/meshnode/meshnode/internal/job/access/locate"
+	"github.com/meshnode/meshnode/internal/feature/access/caller"
+	"github.com/meshnode/meshnode/internal/feature/access/locate"
+	"github.com/meshnode/meshnode/internal/feature/access/sshserver"
 	"github.com/meshnode/meshnode/internal/job/batch"
 	"github.com/meshnode/meshnode/internal/job/checkpoint"
 	"github.com/meshnode/meshnode/internal/job/client"
@@ -356,7 +356,7 @@ func (n *Node) openJobs() (err error) {
 		Config: shared, Retention: policy, Pins: n.content, Named: n.files.Retained, NamedSpread: n.files.SpreadRoots,
 		Envs: envcache.In(c.Dir),
 	})
-	sshServer := access.NewServer(func(id peer.ID) bool { return id == n.ID() || n.mesh.IsMember(id) })
+	sshServer := sshserver.NewServer(func(id peer.ID) bool { return id == n.ID() || n.mesh.IsMember(id) })
 	sshServer.Closed = c.NoAccess
 	if err := n.openRanks(sshServer); err != nil {
 		return err
@@ -419,7 +419,7 @@ func (n *Node) openJobs() (err error) {
 }
 
 // openRanks creates the service that runs scripts on several nodes. The caller sets its seats.
-func (n *Node) openRanks(server *access.Server) error {
+func (n *Node) openRanks(server *sshserver.Server) error {
 	dir, err := sandbox.Resolve(n.cfg.path(scratchDir))
 	if err != nil {
 		return fmt.Errorf("finding the directory for temporary files: %w", err)

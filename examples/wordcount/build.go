@@ -16,7 +16,7 @@ import (
 	"os"
 	"os/exec"
 
-	"github.com/meshnode/meshnode/internal/exec/wasm"
+	"github.com/meshnode/meshnode/internal/feature/wasm/wasi"
 )
 
 func main() {
@@ -29,7 +29,7 @@ func main() {
 func build(ctx context.Context) error {
 	var sums []byte
 	for _, name := range []string{"map", "reduce", "c/map", "c/reduce"} {
-		source, module, compile := name+".go", name+".wasm", wasm.CompileGo
+		source, module, compile := name+".go", name+".wasm", wasi.CompileGo
 		if name[0] == 'c' {
 			source, compile = name+".c", compileC
 		}

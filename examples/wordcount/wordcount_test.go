@@ -18,11 +18,11 @@ import (
 
 	"github.com/meshnode/meshnode/internal/exec/command"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
-	"github.com/meshnode/meshnode/internal/exec/wasm"
+	"github.com/meshnode/meshnode/internal/feature/wasm/wasi"
 )
 
 func TestMain(m *testing.M) {
-	subprocess.ServeIfChild(wasm.Kind, command.Kind)
+	subprocess.ServeIfChild(wasi.Kind, command.Kind)
 	goleak.VerifyTestMain(m)
 }
 
@@ -112,7 +112,7 @@ func moduleFile(t testing.TB, name string, module []byte) subprocess.Program {
 	if err := os.WriteFile(path, module, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	return wasm.Module{Path: path}
+	return wasi.Module{Path: path}
 }
 
 func newPool(t testing.TB) *subprocess.Pool {
@@ -143,7 +143,7 @@ func cModule(t testing.TB, name string) subprocess.Program {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return wasm.Module{Path: path}
+	return wasi.Module{Path: path}
 }
 
 func TestReduceRejectsMalformedLines(t *testing.T) {

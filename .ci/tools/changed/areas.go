@@ -86,7 +86,7 @@ var areas = []area{
 	{files: "docs/reference/http-api.md", packages: "internal/server/localapi/route internal/server/nodeapi"},
 	{files: "docs/reference/jobfile.md docs/reference/tables.md", packages: "internal/frontend/jobfile"},
 	{files: "examples/thumbnails", e2e: "e2e_each_test.go"},
-	{files: "examples/wordcount/*.py examples/wordcount/*.wasm", e2e: "e2e_run*", packages: program + " internal/exec/wasm"},
+	{files: "examples/wordcount/*.py examples/wordcount/*.wasm", e2e: "e2e_run*", packages: program + " internal/feature/wasm/wasi"},
 }
 
 func (a area) contains(file string) bool {

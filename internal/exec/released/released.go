@@ -14,7 +14,7 @@ import (
 	"github.com/meshnode/meshnode/internal/exec/resource"
 	"github.com/meshnode/meshnode/internal/exec/sandbox"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
-	"github.com/meshnode/meshnode/internal/exec/wasm"
+	"github.com/meshnode/meshnode/internal/feature/wasm/wasi"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -24,7 +24,7 @@ type Pool struct{ *subprocess.Pool }
 // Runner runs a program.
 type Runner func(ctx context.Context, r Run) (subprocess.Report, error)
 
-// Program holds the fields of a wasm.Module, a command.Single or a command.Batch.
+// Program holds the fields of a wasi.Module, a command.Single or a command.Batch.
 type Program struct {
 	Kind    protocol.ProgramKind
 	Module  string
@@ -89,7 +89,7 @@ func (r *Run) program() subprocess.Program {
 	}
 	switch {
 	case p.Kind == protocol.Wasm:
-		return wasm.Module{Path: p.Module, Files: p.Files, Seed: r.Seed}
+		return wasi.Module{Path: p.Module, Files: p.Files, Seed: r.Seed}
 	case p.Kind != protocol.Exec:
 		return nil
 	case p.Errands:

@@ -8,7 +8,7 @@ import (
 	"github.com/meshnode/meshnode/internal/exec/command"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
 	"github.com/meshnode/meshnode/internal/exec/tenant"
-	"github.com/meshnode/meshnode/internal/exec/wasm"
+	"github.com/meshnode/meshnode/internal/feature/wasm/wasi"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -19,7 +19,7 @@ func TestEachKindIsTranslated(t *testing.T) {
 		program Program
 		want    subprocess.Program
 	}{
-		{Program{Kind: protocol.Wasm, Module: "m", Files: files}, wasm.Module{Path: "m", Files: files, Seed: [32]byte{1}}},
+		{Program{Kind: protocol.Wasm, Module: "m", Files: files}, wasi.Module{Path: "m", Files: files, Seed: [32]byte{1}}},
 		{Program{Kind: protocol.Exec, Command: "ls", Files: files}, command.Single{Setup: setup, Text: "ls"}},
 		{Program{Kind: protocol.Exec, Errands: true, Files: files}, command.Batch{Setup: setup, Inline: []byte("x")}},
 		{Program{Kind: protocol.Func}, nil},

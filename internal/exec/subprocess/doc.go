@@ -8,7 +8,7 @@
 //
 // A program reads its input from standard input, and writes its result to standard output and its
 // log to standard error. The pool carries these streams, and enforces the limits on time and output.
-// What a task does is up to the packages wasm and command. Each has a [Program] that describes a task in
+// What a task does is up to the packages wasi and command. Each has a [Program] that describes a task in
 // the node, and a [Handler] that runs it in the child.
 //
 // [ServeIfChild] must be the first call in main and TestMain. After that, use [NewPool] and [Pool.Run].

@@ -10,7 +10,7 @@ import (
 	"github.com/meshnode/meshnode/protocol"
 )
 
-// Program is what a task runs, such as a wasm.Module or a command.Batch. A program is a value, so a
+// Program is what a task runs, such as a wasi.Module or a command.Batch. A program is a value, so a
 // copy of a Run can be adjusted without affecting the original.
 type Program interface {
 	// Plan checks the program and tells the pool how to host it. An error is an *Error.

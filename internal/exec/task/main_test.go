@@ -16,13 +16,13 @@ import (
 
 	"github.com/meshnode/meshnode/internal/exec/command"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
-	"github.com/meshnode/meshnode/internal/exec/wasm"
+	"github.com/meshnode/meshnode/internal/feature/wasm/wasi"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage"
 )
 
 func TestMain(m *testing.M) {
-	subprocess.ServeIfChild(wasm.Kind, command.Kind)
+	subprocess.ServeIfChild(wasi.Kind, command.Kind)
 	goleak.VerifyTestMain(m)
 }
 

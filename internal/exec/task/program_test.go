@@ -14,7 +14,7 @@ import (
 
 	"github.com/meshnode/meshnode/internal/exec/filecache"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
-	"github.com/meshnode/meshnode/internal/exec/wasm"
+	"github.com/meshnode/meshnode/internal/feature/wasm/wasi"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -66,7 +66,7 @@ func TestModule(t *testing.T) {
 	if _, err := r.Run(t.Context(), Work{Manifest: m}); err != nil {
 		t.Fatal(err)
 	}
-	got := pool.runs[0].Program.(wasm.Module)
+	got := pool.runs[0].Program.(wasi.Module)
 	module, err := os.ReadFile(got.Path)
 	if err != nil || string(module) != "a module" || filepath.Ext(got.Path) != ".wasm" {
 		t.Errorf("the module %s holds %q, %v", got.Path, module, err)
@@ -90,7 +90,7 @@ func TestSeeds(t *testing.T) {
 		if _, err := r.Run(t.Context(), Work{Manifest: m, Job: b.add(t, m.Name)}); err != nil {
 			t.Fatal(err)
 		}
-		return pool.runs[len(pool.runs)-1].Program.(wasm.Module).Seed
+		return pool.runs[len(pool.runs)-1].Program.(wasi.Module).Seed
 	}
 	first := run("a\n", "x")
 	if run("a\n", "x") != first {

@@ -11,7 +11,7 @@ import (
 	"github.com/meshnode/meshnode/internal/exec/command"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
 	"github.com/meshnode/meshnode/internal/exec/tenant"
-	"github.com/meshnode/meshnode/internal/exec/wasm"
+	"github.com/meshnode/meshnode/internal/feature/wasm/wasi"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -64,7 +64,7 @@ func (t *running) startSubprocess(ctx context.Context, p *protocol.Program, from
 	}
 	switch p.Kind {
 	case protocol.Wasm:
-		run.Program = wasm.Module{Path: local.module, Files: local.files, Seed: seed(p, from)}
+		run.Program = wasi.Module{Path: local.module, Files: local.files, Seed: seed(p, from)}
 	case protocol.Exec:
 		files, unshare, err := t.shareFiles(ctx, p, local.files)
 		if err != nil {

@@ -27,7 +27,7 @@ import (
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
 	"github.com/meshnode/meshnode/internal/exec/subprocess/subprocesstest"
 	"github.com/meshnode/meshnode/internal/exec/task"
-	"github.com/meshnode/meshnode/internal/job/access"
+	"github.com/meshnode/meshnode/internal/feature/access/sshserver"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -97,7 +97,7 @@ func newMesh(t *testing.T, script string) *mesh {
 		n := &node{mesh: m, name: name}
 		n.held, n.vacate = context.WithCancelCause(t.Context())
 		n.Service = New(Config{
-			Peers: n, Seats: n, Access: access.NewServer(func(peer.ID) bool { return true }), Run: n.run,
+			Peers: n, Seats: n, Access: sshserver.NewServer(func(peer.ID) bool { return true }), Run: n.run,
 			Borrow: func(root protocol.CID, _ int) task.Checkpoints { n.borrowed = root; return nil },
 			Join:   func(context.Context, ranknet.Config) (Network, error) { return noNetwork{}, nil },
 			Dir:    t.TempDir(), Logger: slog.New(slog.DiscardHandler),

@@ -13,12 +13,12 @@ import (
 	"github.com/meshnode/meshnode/internal/exec/command"
 	"github.com/meshnode/meshnode/internal/exec/ranknet"
 	"github.com/meshnode/meshnode/internal/exec/task"
-	"github.com/meshnode/meshnode/internal/job/access"
+	"github.com/meshnode/meshnode/internal/feature/access/sshserver"
 	"github.com/meshnode/meshnode/protocol"
 )
 
 // Stream is a byte stream between two nodes; see pipes.Stream.
-type Stream = access.Stream
+type Stream = sshserver.Stream
 
 // Seats holds the room that ranks need on their nodes. Package engine documents the methods.
 type Seats interface {
@@ -36,7 +36,7 @@ type Network interface {
 	Close()
 }
 
-// Access lets members and other ranks enter a rank; see access.Server.
+// Access lets members and other ranks enter a rank; see sshserver.Server.
 type Access interface {
 	AttachRank(job protocol.CID, m *protocol.Manifest, k protocol.Key, rank int) *attach.Config
 	ServeRank(ctx context.Context, stream Stream, m *protocol.Manifest, t *attach.Task)

@@ -45,7 +45,7 @@ type Demand struct {
 	Job      protocol.CID `cbor:"1,keyasint"`
 	Balancer uint64       `cbor:"2,keyasint"` // tells the balancers of one node apart
 	Open     int          `cbor:"3,keyasint"` // the most since its last report
-	// For is as in access.Request.
+	// For is as in sshserver.Request.
 	For protocol.CID `cbor:"4,keyasint,omitzero"`
 }
 

@@ -16,7 +16,7 @@ import (
 	"github.com/meshnode/meshnode/internal/data/content"
 	"github.com/meshnode/meshnode/internal/data/replica"
 	"github.com/meshnode/meshnode/internal/dataflow/ops"
-	"github.com/meshnode/meshnode/internal/exec/wasm"
+	"github.com/meshnode/meshnode/internal/feature/wasm/wasi"
 	"github.com/meshnode/meshnode/internal/net/cluster"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/scheduler"
@@ -310,12 +310,12 @@ func (b *builder) storeModule(ctx context.Context, module string) (protocol.CID,
 	if filepath.Ext(module) == ".go" {
 		compiled := filepath.Join(b.Scratch, rand.Text()+".wasm")
 		defer os.Remove(compiled)
-		if err := wasm.CompileGo(ctx, module, compiled); err != nil {
+		if err := wasi.CompileGo(ctx, module, compiled); err != nil {
 			return "", cause.Mark(err, cause.ErrCompile)
 		}
 		module = compiled
 	}
-	if err := wasm.Check(module); err != nil {
+	if err := wasi.Check(module); err != nil {
 		return "", fmt.Errorf("%w: %w", api.ErrInput, cause.Mark(err, cause.ErrBadModule))
 	}
 	imported, err := b.Import(ctx, b.hold, module, nil)

@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"github.com/meshnode/meshnode/api"
-	"github.com/meshnode/meshnode/internal/job/access"
+	"github.com/meshnode/meshnode/internal/feature/access/sshserver"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -25,7 +25,7 @@ type kindOption struct {
 var kindOptions = []kindOption{
 	{
 		option: protocol.OptionAccess,
-		isSet:  func(s *api.JobSpec) bool { return access.IsUsed(s.Access) },
+		isSet:  func(s *api.JobSpec) bool { return sshserver.IsUsed(s.Access) },
 		why:    "only a job of scripts can have a port or a shell, or be shared",
 	},
 	{

@@ -11,8 +11,8 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/exec/tenant"
-	"github.com/meshnode/meshnode/internal/job/access/caller"
-	"github.com/meshnode/meshnode/internal/job/access/sshclient"
+	"github.com/meshnode/meshnode/internal/feature/access/caller"
+	"github.com/meshnode/meshnode/internal/feature/access/sshclient"
 	"github.com/meshnode/meshnode/internal/server/localapi"
 	"github.com/meshnode/meshnode/internal/server/localapi/route"
 	"github.com/meshnode/meshnode/node"

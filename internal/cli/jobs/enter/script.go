@@ -10,7 +10,7 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/lifetime"
-	"github.com/meshnode/meshnode/internal/job/access/sshclient"
+	"github.com/meshnode/meshnode/internal/feature/access/sshclient"
 )
 
 // script is the target of a forward to one task. The forward dials it through the SSH server of its node.

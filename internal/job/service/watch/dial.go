@@ -10,7 +10,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/api"
-	"github.com/meshnode/meshnode/internal/job/access/sshclient"
+	"github.com/meshnode/meshnode/internal/feature/access/sshclient"
 	"github.com/meshnode/meshnode/protocol"
 )
 
