@@ -7,10 +7,6 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/feature/access/caller"
-	"github.com/meshnode/meshnode/internal/feature/access/locate"
-	"github.com/meshnode/meshnode/internal/feature/access/sshserver"
-	"github.com/meshnode/meshnode/internal/net/pipes"
-	"github.com/meshnode/meshnode/internal/net/rpc"
 )
 
 // Types for entering running scripts.
@@ -60,27 +56,13 @@ func (n *Node) DialJob(ctx context.Context, ref TaskRef, port int) (net.Conn, er
 	})
 }
 
-// openAccess connects the server to the mesh, and creates the services that enter scripts on any node.
-func (n *Node) openAccess(server *sshserver.Server) {
-	n.finder = &locate.Finder{
-		Cluster: n.cluster, Store: n.store, Replicas: n.replicas, Jobs: n.jobs, Batch: n.batch, Attempts: n.ranks.Attempts,
-		Members: n.mesh.Admitted, Polls: &locate.Polls{},
-	}
-	server.Delegations = n.finder
-	n.finder.Endpoint = pipes.Listen(n.cluster, n.group, pipes.Protocols{Resumable: sshserver.Protocol}, func(stream pipes.Stream) {
-		if leave, ok := n.group.Enter(); ok { // otherwise the endpoint aborts the stream
-			defer leave()
-			server.Serve(n.group.Context(), stream)
-		}
-	})
-	rpc.Handle(n.wire, sshserver.Call, server.Describe)
-	n.callers = caller.NewSet(n.finder, n.group)
-}
-
 // asCaller is like whileRunning, and passes on whose request ctx belongs to: the owner's, or a task's.
 func asCaller[T any](ctx context.Context, n *Node, wait func(context.Context, *caller.Caller) (T, error)) (T, error) {
 	return whileRunning(ctx, n, func(ctx context.Context) (result T, err error) {
-		err = n.callers.Do(ctx, func(ctx context.Context, c *caller.Caller) (err error) {
+		if n.access.Callers == nil {
+			return result, lacks("entering scripts")
+		}
+		err = n.access.Callers.Do(ctx, func(ctx context.Context, c *caller.Caller) (err error) {
 			result, err = wait(ctx, c)
 			return err
 		})
@@ -92,10 +74,10 @@ func asCaller[T any](ctx context.Context, n *Node, wait func(context.Context, *c
 func whileRunning[T any](ctx context.Context, n *Node, wait func(context.Context) (T, error)) (T, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	defer context.AfterFunc(n.group.Context(), cancel)()
+	defer context.AfterFunc(n.core.Group.Context(), cancel)()
 	result, err := wait(ctx)
-	if err != nil && n.group.Err() != nil {
-		err = n.group.Err()
+	if err != nil && n.core.Group.Err() != nil {
+		err = n.core.Group.Err()
 	}
 	return result, err
 }

@@ -28,15 +28,15 @@ type (
 )
 
 // Activity asks the live members of the region for their pools, their open ports and the load of their machines.
-func (n *Node) Activity(ctx context.Context) Activity { return n.activity.Collect(ctx) }
+func (n *Node) Activity(ctx context.Context) Activity { return n.core.Activity.Collect(ctx) }
 
 // JobUsage asks the live members of the region what a job has used. It has no points if none of them has run the job.
 func (n *Node) JobUsage(ctx context.Context, job protocol.CID) JobUsage {
-	return n.activity.JobUsage(ctx, job)
+	return n.core.Activity.JobUsage(ctx, job)
 }
 
 // Failures describes the first failed shell commands or Python items of a job. It fails with ErrUnknownJob and
 // ErrNotFound.
 func (n *Node) Failures(ctx context.Context, job protocol.CID) ([]CommandFailure, error) {
-	return n.jobs.Failures(ctx, job)
+	return n.core.Jobs.Failures(ctx, job)
 }

@@ -1,7 +1,6 @@
 package node
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -22,20 +21,7 @@ type InviteOptions = api.InviteOptions
 // Invite creates a token that admits one node to the mesh, or o.Nodes of them. It fails with
 // ErrNotAdmin and ErrInput.
 func (n *Node) Invite(o InviteOptions) (string, error) {
-	if err := n.group.Err(); err != nil {
-		return "", err
-	}
-	nodesFit := o.Nodes >= 0 && o.Nodes <= protocol.MaxInvited
-	validityFits := o.For >= 0 && o.For <= protocol.MaxInviteValidity
-	if !nodesFit || !validityFits {
-		return "", fmt.Errorf("%w: a token for %d nodes and %s: at most %d and %s", ErrInput, o.Nodes, o.For, protocol.MaxInvited, protocol.MaxInviteValidity)
-	}
-	for _, role := range o.Roles {
-		if !slices.Contains(protocol.AllRoles(), role) {
-			return "", fmt.Errorf("%w: there is no role %q; the roles are %s", ErrInput, role, protocol.AllRoles())
-		}
-	}
-	return n.mesh.InviteSeveral(cmp.Or(o.Nodes, 1), o.Roles, o.For)
+	return n.core.Invite(o)
 }
 
 // Invitation describes a token that this node created and that is still valid. See [api.Invitation].
@@ -43,7 +29,7 @@ type Invitation = api.Invitation
 
 // Invitations returns the valid tokens that this node created, oldest first.
 func (n *Node) Invitations() ([]Invitation, error) {
-	all, used, err := n.mesh.Invitations()
+	all, used, err := n.core.Mesh.Invitations()
 	out := make([]Invitation, len(all))
 	for i, x := range all {
 		out[i] = Invitation{
@@ -57,7 +43,7 @@ func (n *Node) Invitations() ([]Invitation, error) {
 // Revoke invalidates a token that this node created. Nodes that joined with it remain members. It
 // fails with ErrNotAdmin, and with ErrInput if there is no such token.
 func (n *Node) Revoke(ctx context.Context, invitation peer.ID) (Removed, error) {
-	return removalResult(n.mesh.RevokeToken(ctx, invitation))
+	return removalResult(n.core.Mesh.RevokeToken(ctx, invitation))
 }
 
 // TokenID returns the ID of a token's invitation. It reports false if the token is malformed.
@@ -71,10 +57,10 @@ type Removal = api.Removal
 
 // Admitted returns all known members, online or not, and all removed ones, sorted by ID.
 func (n *Node) Admitted() []Admission {
-	members := n.mesh.Admitted()
+	members := n.core.Mesh.Admitted()
 	for i, m := range members {
 		if m.Removed != nil {
-			members[i].FormerRoles = n.mesh.SignedRoles(m.ID)
+			members[i].FormerRoles = n.core.Mesh.SignedRoles(m.ID)
 		}
 	}
 	return members
@@ -91,7 +77,7 @@ type Removed = api.Removed
 // ErrNotAdmin, with ErrInput for this node or a non-member, and with ErrRemoved if the member was already removed.
 func (n *Node) RemoveMember(ctx context.Context, id peer.ID, o RemoveOptions) (Removed, error) {
 	members := n.removedMembers()
-	r, err := removalResult(n.mesh.Remove(ctx, id, o.Compromised, o.WithInvited))
+	r, err := removalResult(n.core.Mesh.Remove(ctx, id, o.Compromised, o.WithInvited))
 	if err != nil {
 		return r, err
 	}

@@ -7,15 +7,19 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/job/batch"
+	"github.com/meshnode/meshnode/internal/job/leftover"
 	"github.com/meshnode/meshnode/protocol"
 )
 
 // Batch gives access to the jobs whose tasks are shell commands, those of "meshnode submit" and
 // "meshnode each". Its methods fail with ErrUnknownJob, and with ErrInput for any other kind of job.
-type Batch struct{ service *batch.Service }
+type Batch struct {
+	service   *batch.Service
+	leftovers *leftover.Service // may be nil
+}
 
 // Batch returns the node's access to jobs of shell commands.
-func (n *Node) Batch() *Batch { return &Batch{n.batch} }
+func (n *Node) Batch() *Batch { return &Batch{n.core.Batch, n.leftovers} }
 
 // Commands returns the current state of a job's commands, in order. For a retry, they include the
 // commands that earlier jobs ran successfully.
@@ -51,7 +55,10 @@ func (b *Batch) TaskInput(ctx context.Context, job protocol.CID, task string, w 
 // Their workers keep them for a few days. It fails with ErrNotSubmitter on any node but the job's
 // submitter, and with ErrUnreachable if a worker is offline.
 func (b *Batch) Leftovers(ctx context.Context, job protocol.CID, w io.Writer) error {
-	return b.service.FetchLeftovers(ctx, job, w)
+	if b.leftovers == nil {
+		return lacks("the leftovers of scripts")
+	}
+	return b.service.FetchLeftovers(ctx, job, b.leftovers, w)
 }
 
 // Checkpoint writes an encoded report to w, with the files of a task's newest checkpoint. The job may still be

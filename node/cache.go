@@ -7,4 +7,6 @@ import "github.com/meshnode/meshnode/internal/data/resultcache"
 type Cache = resultcache.Cache
 
 // Cache returns the result cache of the same region.
-func (kv *KV) Cache() *Cache { return resultcache.New(kv.n.entries, kv.n.content, kv.n.replicas) }
+func (kv *KV) Cache() *Cache {
+	return resultcache.New(kv.n.core.Entries, kv.n.core.Content, kv.n.core.Replicas)
+}

@@ -24,7 +24,7 @@ func TestCARBetweenMeshes(t *testing.T) {
 	added, err := first.Add(t.Context(), filepath.Join(dir, "folder"), nil)
 	must(t, err)
 	second := startNode(t, first, Config{})
-	waitFor(t, "the second knows the first", func() bool { return len(second.mesh.Alive()) == 2 })
+	waitFor(t, "the second knows the first", func() bool { return len(second.core.Mesh.Alive()) == 2 })
 	var file, again bytes.Buffer
 	must(t, second.ExportCAR(t.Context(), added.CID, &file))
 	must(t, first.ExportCAR(t.Context(), added.CID, &again))
@@ -40,7 +40,7 @@ func TestCARBetweenMeshes(t *testing.T) {
 		t.Errorf("got %+v, reported %d of %d", got, done, total)
 	}
 	for i, n := range mesh {
-		if whole, err := n.store.Complete(t.Context(), added.CID); err != nil || !whole {
+		if whole, err := n.core.Store.Complete(t.Context(), added.CID); err != nil || !whole {
 			t.Errorf("node %d does not hold it: %v", i, err)
 		}
 	}
@@ -61,14 +61,14 @@ func TestInvalidCAR(t *testing.T) {
 	must(t, err)
 	var file bytes.Buffer
 	must(t, n.ExportCAR(t.Context(), added.CID, &file))
-	root, err := n.store.Get(t.Context(), added.CID)
+	root, err := n.core.Store.Get(t.Context(), added.CID)
 	must(t, err)
 	links, err := storage.Links(added.CID, root)
 	must(t, err)
 	head := file.Bytes()[:bytes.LastIndex(file.Bytes(), []byte(links[0]))-3] // ends before the three-byte length of that block
 
 	other := startNode(t, nil, Config{})
-	blocks, size := other.store.Stats()
+	blocks, size := other.core.Store.Stats()
 	for text, content := range map[string][]byte{
 		"lacks block " + links[0].String() + " of its root " + added.CID.String(): head,
 		"the file is truncated":                      file.Bytes()[:file.Len()-1],
@@ -79,7 +79,7 @@ func TestInvalidCAR(t *testing.T) {
 		if !errors.Is(err, ErrInput) || !strings.Contains(err.Error(), text) {
 			t.Errorf("got %v, want %s", err, text)
 		}
-		if b, s := other.store.Stats(); b != blocks || s != size {
+		if b, s := other.core.Store.Stats(); b != blocks || s != size {
 			t.Errorf("%s: %d blocks are left behind", text, b-blocks)
 		}
 	}

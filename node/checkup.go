@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/core"
 	"github.com/meshnode/meshnode/internal/doctor/checkup"
 	"github.com/meshnode/meshnode/internal/doctor/machine"
 	"github.com/meshnode/meshnode/internal/exec/sandbox"
@@ -42,14 +43,14 @@ func (n *Node) Checkup(ctx context.Context) []Finding {
 	cgroups, noCgroups := cgroup.Delegated()
 	layers, noLayers := sandbox.Probe()
 	f := checkup.Facts{
-		Self: n.ID(), Version: n.cfg.Version, Exec: n.cfg.AllowExec, Guards: subprocess.SystemGuards(),
+		Self: n.ID(), Version: n.core.Config.Version, Exec: n.cfg.AllowExec, Guards: subprocess.SystemGuards(),
 		GPUs: n.cfg.GPUs, GPUError: n.cfg.GPUError,
 		Sandbox:   n.tenants.Describe(),
-		NoMounts:  n.offer.noMounts,
-		NoImages:  n.offer.noImages,
-		Resources: checkup.Resources{Slots: n.cfg.Slots, Cores: runtime.NumCPU(), Promised: n.cfg.Memory, Memory: machine.Memory(), Group: cgroup.OwnLimits()},
+		NoMounts:  n.noMounts,
+		NoImages:  n.noImages,
+		Resources: checkup.Resources{Slots: n.core.Config.Slots, Cores: runtime.NumCPU(), Promised: n.core.Config.Memory, Memory: machine.Memory(), Group: cgroup.OwnLimits()},
 
-		NoRankNetwork: n.offer.noRankNetwork,
+		NoRankNetwork: n.noRankNetwork,
 		Cgroups:       cgroups,
 		NoCgroups:     noCgroups,
 		Layers:        layers,
@@ -57,27 +58,32 @@ func (n *Node) Checkup(ctx context.Context) []Finding {
 	}
 	incomplete := n.askMembers(ctx, &f)
 	if n.tenants.Confines() && len(f.GPUs) > 0 {
-		confined := n.tenants.Guard(n.children.Run, tenant.Tenant{Name: n.ID().String(), Sealed: true})
-		f.Driver = n.driverTrial.Findings(ctx, confined, f.GPUs[0], n.pause.State() != nil)
+		confined := n.tenants.Guard(n.commands.Residents.Run, tenant.Tenant{Name: n.ID().String(), Sealed: true})
+		f.Driver = n.driverTrial.Findings(ctx, confined, f.GPUs[0], n.core.Pause.State() != nil)
 	}
-	f.Future.Names, f.Future.Ahead = n.entries.Future()
+	f.Future.Names, f.Future.Ahead = n.core.Entries.Future()
 
 	f.Now = time.Now()
-	f.Mesh = n.mesh.Health()
-	f.Refused = n.refused.All()
+	f.Mesh = n.core.Mesh.Health()
+	f.Refused = n.core.Refused.All()
 	f.Reach = checkup.ReachUnknown
-	switch n.mesh.Reachability().State {
+	switch n.core.Mesh.Reachability().State {
 	case nat.ReachPublic:
 		f.Reach = checkup.ReachPublic
 	case nat.ReachPrivate:
 		f.Reach = checkup.ReachPrivate
 	}
-	f.Pause = n.pause.State()
+	f.Pause = n.core.Pause.State()
 	f.Peers = n.Peers()
 	f.Store = checkup.InspectStore(n.cfg.Dir)
-	f.Store.Blocks, f.Store.Bytes = n.store.Stats()
-	f.Store.Full = n.store.Room()
-	return append(incomplete.Mark(f.Findings()), n.events.Findings()...)
+	f.Store.Blocks, f.Store.Bytes = n.core.Store.Stats()
+	f.Store.Full = n.core.Store.Room()
+
+	findings := incomplete.Mark(f.Findings())
+	if n.events == nil {
+		return findings
+	}
+	return append(findings, n.events.Findings()...)
 }
 
 // askMembers adds the facts that other members know, and returns the checks that lack their answers.
@@ -87,15 +93,15 @@ func (n *Node) askMembers(ctx context.Context, f *checkup.Facts) checkup.Incompl
 	var wg sync.WaitGroup
 	var stalled []protocol.JobState
 	var allJobs, allActors, allCopies bool
-	others := n.cluster.Sources(nil)
-	wg.Go(func() { stalled, allJobs = n.jobs.Stalled(ctx) })
+	others := n.core.Cluster.Sources(nil)
+	wg.Go(func() { stalled, allJobs = n.core.Jobs.Stalled(ctx) })
 	wg.Go(func() { f.Actors, allActors = n.actors.Unavailable(ctx) })
 	wg.Go(func() { f.Short, allCopies = n.short(ctx) })
 	wg.Go(func() { f.Exposure = n.Exposure(ctx) })
-	if len(n.cluster.Marks().Portables()) > 0 {
-		wg.Go(func() { f.PortableActors = n.actors.Needing(ctx, n.cluster.Portable) })
+	if len(n.core.Cluster.Marks().Portables()) > 0 {
+		wg.Go(func() { f.PortableActors = n.actors.Needing(ctx, n.core.Cluster.Portable) })
 	}
-	f.Clocks = n.engine.SampleClocks(ctx, others)
+	f.Clocks = n.core.Engine.SampleClocks(ctx, others)
 	wg.Wait()
 
 	f.AddJobs(stalled)
@@ -106,7 +112,7 @@ func (n *Node) askMembers(ctx context.Context, f *checkup.Facts) checkup.Incompl
 // CheckupDir checks the directory of a node that is not responding: why it may fail to start, and
 // whether the members that it remembers are reachable. It takes up to about ten seconds.
 func CheckupDir(ctx context.Context, dir string) []Finding {
-	return checkup.Offline(ctx, checkup.Home{Dir: dir, Mesh: filepath.Join(dir, meshDir), Store: filepath.Join(dir, storeDir)}, time.Now())
+	return checkup.Offline(ctx, checkup.Home{Dir: dir, Mesh: filepath.Join(dir, core.MeshDir), Store: filepath.Join(dir, core.StoreDir)}, time.Now())
 }
 
 // RemovalOf returns an error that wraps ErrRemoved and names the remover if the node of a directory

@@ -22,7 +22,7 @@ func TestCheckup(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, nil, Config{})
 	joinBare(t, n, "work")
-	waitFor(t, "the peer is alive", func() bool { return len(n.mesh.Alive()) == 2 })
+	waitFor(t, "the peer is alive", func() bool { return len(n.core.Mesh.Alive()) == 2 })
 	got := n.Checkup(t.Context())
 	wantFinding(t, got, "peers", LevelOK, "1 other member alive")
 	wantFinding(t, got, "port", LevelWarn, "only on loopback")
@@ -38,7 +38,7 @@ func TestCheckupFindsClockSkew(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, nil, Config{})
 	startNode(t, n, Config{Faults: &Faults{Skew: func() time.Duration { return -time.Minute }}})
-	waitFor(t, "the peer is alive", func() bool { return len(n.mesh.Alive()) == 2 })
+	waitFor(t, "the peer is alive", func() bool { return len(n.core.Mesh.Alive()) == 2 })
 	wantFinding(t, n.Checkup(t.Context()), "clock", LevelBad, "ahead of that of the only other member")
 }
 
@@ -47,7 +47,7 @@ func TestCheckupDoesNotTakeSilenceForHealth(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, nil, Config{})
 	joinBare(t, n, "store")
-	waitFor(t, "the peer is alive", func() bool { return len(n.cluster.Storing()) == 2 })
+	waitFor(t, "the peer is alive", func() bool { return len(n.core.Cluster.Storing()) == 2 })
 	got := n.Checkup(t.Context())
 	for _, check := range []string{"jobs", "copies", "actors", "clock"} {
 		wantFinding(t, got, check, LevelWarn, "incomplete")

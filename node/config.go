@@ -1,26 +1,14 @@
 package node
 
 import (
-	"cmp"
-	"context"
 	"fmt"
-	"io"
 	"log/slog"
-	"maps"
-	"os"
-	"path/filepath"
-	"runtime"
-	"slices"
 
 	"github.com/meshnode/meshnode/api"
-	"github.com/meshnode/meshnode/internal/dataflow/shuffle"
-	"github.com/meshnode/meshnode/internal/doctor/machine"
+	"github.com/meshnode/meshnode/internal/core"
 	"github.com/meshnode/meshnode/internal/exec/released"
-	"github.com/meshnode/meshnode/internal/exec/subprocess"
-	"github.com/meshnode/meshnode/internal/exec/task"
-	"github.com/meshnode/meshnode/internal/net/cluster"
+	"github.com/meshnode/meshnode/internal/feature/commands"
 	"github.com/meshnode/meshnode/internal/net/mesh"
-	"github.com/meshnode/meshnode/internal/sys/cgroup"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -84,7 +72,7 @@ type Config struct {
 	Guests *released.Pool
 	// Mounts, if set, returns the server for the mounts of commands. It is for the module's own program, so
 	// that others do not link FUSE. Any node can submit jobs with mounts.
-	Mounts func(*Node, *slog.Logger) task.Mounter
+	Mounts func(*Node, *slog.Logger) commands.Mounter
 	// Faults connects the node to a simulated network and injects failures.
 	//
 	// Deprecated: Use package testnet, which sets it.
@@ -94,96 +82,34 @@ type Config struct {
 	Testing bool
 }
 
-// Func is a Go function that runs as a task. It reads a split from in, and writes records to out and
-// diagnostics to log. A non-nil error fails the task. Getenv and Of describe the task.
-type Func func(ctx context.Context, in io.Reader, out, log io.Writer) error
+// Func is a Go function that runs as a task:
+//
+//	func(ctx context.Context, in io.Reader, out, log io.Writer) error
+//
+// It reads a split from in, and writes records to out and diagnostics to log. A non-nil error fails the task. Getenv
+// and Of describe the task.
+type Func = api.Func
 
-// Limits of a configuration.
-const (
-	maxSlots   = 4096
-	maxNameLen = 64
-)
-
-func (c Config) withDefaults() Config {
-	if c.Name == "" {
-		c.Name, _ = os.Hostname()
-	}
-	c.Version = cmp.Or(c.Version, api.Version)
-	group := cgroup.OwnLimits()
-	c.Slots = cmp.Or(c.Slots, machine.Cores(group))
-	c.Memory = cmp.Or(c.Memory, machine.TaskMemory(group, int64(c.Slots)<<30))
-	c.Logger = cmp.Or(c.Logger, slog.New(slog.DiscardHandler))
-	return c
+// core returns the part of c that the core needs, with its defaults.
+func (c Config) core() core.Config {
+	return core.Config{
+		Dir: c.Dir, Name: c.Name, Version: c.Version,
+		Listen: c.Listen, Announce: c.Announce, Bootstrap: c.Bootstrap, Join: c.Join, Region: c.Region,
+		MDNS: c.MDNS, NoNAT: c.NoNAT, NoRelay: c.NoRelay, Portable: c.Portable,
+		Slots: c.Slots, Memory: c.Memory, Labels: c.Labels, Funcs: c.Funcs, GPUs: c.GPUs, Resources: c.Resources,
+		Quota: c.Quota, SpreadAbove: c.SpreadAbove,
+		NoCrashOutput: c.NoCrashOutput, Logger: c.Logger, Faults: c.faults(), Testing: c.Testing,
+	}.WithDefaults()
 }
 
 func (c Config) validate() error {
 	switch {
 	case c.IPFSListen != "" && c.SwarmKey == "":
 		return fmt.Errorf("%w: listening for IPFS nodes requires a swarm key", ErrInput)
-	case c.Dir == "":
-		return fmt.Errorf("%w: a node needs a directory", ErrInput)
-	case c.Slots < 0 || c.Slots > maxSlots:
-		return fmt.Errorf("%w: the number of slots must be from 1 to %d, not %d", ErrInput, maxSlots, c.Slots)
-	case len(c.Name) > maxNameLen:
-		return fmt.Errorf("%w: the name has %d bytes, at most %d", ErrInput, len(c.Name), maxNameLen)
-	case c.SpreadAbove < 0:
-		return fmt.Errorf("%w: the size above which to spread files must not be negative", ErrInput)
-	case c.Quota < 0:
-		return fmt.Errorf("%w: the quota must not be negative", ErrInput)
-	case c.Memory < 0:
-		return fmt.Errorf("%w: the memory for tasks must not be negative", ErrInput)
-	case len(c.Labels) > protocol.MaxLabels:
-		return fmt.Errorf("%w: %d labels, at most %d", ErrInput, len(c.Labels), protocol.MaxLabels)
+	case c.TaskDisk < 0:
+		return fmt.Errorf("%w: the disk space of a task must not be negative", ErrInput)
 	}
-	for _, l := range c.Labels {
-		if err := CheckLabel(l); err != nil {
-			return err
-		}
-	}
-	return c.validateResources()
-}
-
-func (c Config) path(name string) string { return filepath.Join(c.Dir, name) }
-
-// newSubprocesses returns the pool in which the node runs programs.
-func (c Config) newSubprocesses(confined bool) *subprocess.Pool {
-	cgroups, _ := cgroup.Delegated() // Checkup reports the error
-	return subprocess.NewPool(subprocess.Config{Size: c.Slots, Dir: c.path(workersDir), Logger: c.Logger, Confined: confined, Cgroups: cgroups})
-}
-
-// funcIDs maps the names in Funcs to their IDs in the mesh.
-func (c Config) funcIDs() map[string]string {
-	ids := map[string]string{}
-	for name := range c.Funcs {
-		ids[name] = cluster.FuncID(name, c.faults().Build)
-	}
-	return ids
-}
-
-// capabilities returns what the node offers to tasks.
-func (c Config) capabilities() protocol.Needs {
-	has := protocol.Needs{Kinds: []protocol.ProgramKind{protocol.Wasm}, Cores: c.Slots, Memory: c.Memory}
-	has.Labels = cluster.WithPlatform(c.Labels, runtime.GOOS, runtime.GOARCH)
-	has.Name, has.GPUs, has.Resources = c.Name, c.GPUs, c.Resources
-	has.Funcs = slices.AppendSeq([]string{}, maps.Values(c.funcIDs()))
-	slices.Sort(has.Funcs)
-	if c.Sandbox != nil {
-		has.Sandbox, has.Network = true, c.Sandbox.Network
-	}
-	if c.AllowExec || has.Sandbox {
-		has.Kinds = append(has.Kinds, protocol.Exec)
-	}
-	if len(c.Funcs) > 0 {
-		has.Kinds = append(has.Kinds, protocol.Func)
-	}
-	return has
-}
-
-// sortMemory returns the memory in which one task may sort. It is less than half of a slot's share,
-// because the task also has I/O buffers and the node needs some itself. More than the default gains
-// little.
-func (c Config) sortMemory() int64 {
-	return min(shuffle.DefaultMemory, max(1, c.Memory/int64(c.Slots)/8*3))
+	return c.core().Validate()
 }
 
 // CheckListen fails unless addr has the form /ip4/ADDRESS/tcp/PORT or /ip6/ADDRESS/tcp/PORT.

@@ -48,52 +48,52 @@ func (n *Node) AddFor(ctx context.Context, path string, keep time.Duration, prog
 
 // AddWith is like Add with options. It fails with ErrDiskFull if the mesh has no room.
 func (n *Node) AddWith(ctx context.Context, path string, o PinOptions, progress Progress) (Added, error) {
-	return n.content.Add(ctx, path, o, progress)
+	return n.core.Content.Add(ctx, path, o, progress)
 }
 
 // Lend stores the data from r on this node only. Other nodes can read it by its CID until release is
 // called or the node stops. Lend fails with ErrDiskFull, and with ErrInput if r fails.
 func (n *Node) Lend(ctx context.Context, r io.Reader) (c protocol.CID, release func(), err error) {
-	return n.content.Lend(ctx, r)
+	return n.core.Content.Lend(ctx, r)
 }
 
 // Cat writes a file to w, from whichever nodes have it. It fails with ErrNotFound, and with ErrInput
 // for a directory.
 func (n *Node) Cat(ctx context.Context, c protocol.CID, w io.Writer) error {
-	return n.content.Cat(ctx, c, w)
+	return n.core.Content.Cat(ctx, c, w)
 }
 
 // Size returns the size of a file, or of all files in a directory. It fails with ErrNotFound.
 func (n *Node) Size(ctx context.Context, c protocol.CID) (int64, error) {
-	return n.content.Size(ctx, c)
+	return n.core.Content.Size(ctx, c)
 }
 
 // Get writes a file or directory to a local path that must not exist. It fails with ErrNotFound.
 func (n *Node) Get(ctx context.Context, c protocol.CID, path string, progress Progress) error {
-	return n.content.Get(ctx, c, path, progress)
+	return n.core.Content.Get(ctx, c, path, progress)
 }
 
 // Blocks returns a getter for the blocks of a DAG, wherever in the mesh they are. It fails with
 // storage.ErrNotFound for a block that no live node has.
 func (n *Node) Blocks(ctx context.Context, root protocol.CID) storage.Getter {
-	return n.replicas.Reader(ctx, root)
+	return n.core.Replicas.Reader(ctx, root)
 }
 
 // Holders returns the live nodes of this region that hold a whole DAG.
 func (n *Node) Holders(ctx context.Context, root protocol.CID) []peer.ID {
-	return n.replicas.HoldersOf(ctx, root)
+	return n.core.Replicas.HoldersOf(ctx, root)
 }
 
 // Find returns the live nodes in all regions that hold a whole DAG or, if there are none, its root
 // block. It fails with ErrNotFound.
 func (n *Node) Find(ctx context.Context, root protocol.CID) ([]Holder, error) {
-	return n.replicas.Locate(ctx, root)
+	return n.core.Replicas.Locate(ctx, root)
 }
 
 // FindRanges returns, for each file, the ranges that the same live nodes of this region hold. It fails with
 // ErrNotFound if it cannot list the segments of a spread file.
 func (n *Node) FindRanges(ctx context.Context, files []StoredFile) ([][]FileRange, error) {
-	return n.replicas.FindRanges(ctx, files)
+	return n.core.Replicas.FindRanges(ctx, files)
 }
 
 // Pin keeps a DAG that some node has until it is unpinned. Copies is the number of nodes that hold
@@ -110,26 +110,28 @@ func (n *Node) PinFor(ctx context.Context, root protocol.CID, copies int, keep t
 
 // PinWith is like PinFor with options.
 func (n *Node) PinWith(ctx context.Context, root protocol.CID, o PinOptions) (Pin, error) {
-	return n.content.Pin(ctx, root, o)
+	return n.core.Content.Pin(ctx, root, o)
 }
 
 // Spread sums up the segments of all spread content in the region. Copies and CopiesWanted are those of
 // the content with the fewest copies. CopiesWanted is 0 if nothing is spread.
-func (n *Node) Spread(ctx context.Context) (Segments, error) { return n.content.Spread(ctx) }
+func (n *Node) Spread(ctx context.Context) (Segments, error) { return n.core.Content.Spread(ctx) }
 
 // Unpin removes a pin. Content that nothing else keeps is deleted some time later. Unpin fails with
 // ErrNotPinned.
-func (n *Node) Unpin(ctx context.Context, root protocol.CID) error { return n.content.Unpin(ctx, root) }
+func (n *Node) Unpin(ctx context.Context, root protocol.CID) error {
+	return n.core.Content.Unpin(ctx, root)
+}
 
 // Pins returns the pins of a DAG, or all pins for the zero CID, sorted by CID. It includes content
 // that a release without pins left on this node, and fails with ErrUnreachable.
 func (n *Node) Pins(ctx context.Context, root protocol.CID) ([]Pin, error) {
-	return n.content.Pins(ctx, root)
+	return n.core.Content.Pins(ctx, root)
 }
 
 // ExportCAR writes a DAG to w as a CAR file. It fails with ErrNotFound.
 func (n *Node) ExportCAR(ctx context.Context, c protocol.CID, w io.Writer) error {
-	return n.content.ExportCAR(ctx, c, w)
+	return n.core.Content.ExportCAR(ctx, c, w)
 }
 
 // StoreBundle stores the files in r as one file, which can be the input of jobs; see
@@ -137,21 +139,21 @@ func (n *Node) ExportCAR(ctx context.Context, c protocol.CID, w io.Writer) error
 // it, until release is called. The format of r is that of the route /v1/bundles in
 // docs/reference/http-api.md.
 func (n *Node) StoreBundle(ctx context.Context, r io.Reader) (root protocol.CID, release func(), err error) {
-	return n.content.StoreBundle(ctx, r)
+	return n.core.Content.StoreBundle(ctx, r)
 }
 
 // StoreFileSet is like StoreBundle for a directory, which r holds as a tar file; see JobSpec.FileSet.
 // It fails with ErrNoCapableNode if a worker runs a release that has no file sets, and with ErrNotFound if
 // an entry names content that no node has.
 func (n *Node) StoreFileSet(ctx context.Context, r io.Reader) (root protocol.CID, release func(), err error) {
-	return n.content.StoreFileSet(ctx, r)
+	return n.core.Content.StoreFileSet(ctx, r)
 }
 
 // HoldStored reports for each root whether this node itself has all of that content, and keeps it until release
 // is called. A file set can then name the content instead of repeating it. HoldStored fails with ErrInput for a
 // malformed CID.
 func (n *Node) HoldStored(ctx context.Context, roots []protocol.CID) (held []bool, release func(), err error) {
-	return n.content.HoldStored(ctx, roots)
+	return n.core.Content.HoldStored(ctx, roots)
 }
 
 // CacheFiles returns a directory in the node's cache with the files of some sets, which the caller must not change.
@@ -163,12 +165,12 @@ func (n *Node) CacheFiles(ctx context.Context, q api.CachedFiles, progress Progr
 
 // ExportFileSet writes a stored directory to w as a tar file. It fails with ErrNotFound.
 func (n *Node) ExportFileSet(ctx context.Context, root protocol.CID, w io.Writer) error {
-	return n.content.ExportFileSet(ctx, root, w)
+	return n.core.Content.ExportFileSet(ctx, root, w)
 }
 
 // ImportCAR stores a CAR file, and replicates and pins its roots as Add does. If the file is invalid,
 // or lacks blocks that this node does not have either, it stores nothing and fails with ErrInput.
 // Size is the file's size for progress, or 0.
 func (n *Node) ImportCAR(ctx context.Context, r io.Reader, size int64, progress Progress) (ImportedCAR, error) {
-	return n.content.ImportCAR(ctx, r, size, progress)
+	return n.core.Content.ImportCAR(ctx, r, size, progress)
 }

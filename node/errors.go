@@ -1,9 +1,8 @@
 package node
 
 import (
-	"errors"
-
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/core"
 	"github.com/meshnode/meshnode/internal/net/mesh/auth"
 	"github.com/meshnode/meshnode/internal/net/mesh/datadir"
 	"github.com/meshnode/meshnode/protocol"
@@ -17,7 +16,7 @@ var (
 	ErrClosed = storage.ErrClosed
 	// ErrStray is returned by Close and Run if a function in Config.Funcs is still running although
 	// its context was canceled. The node is closed anyway.
-	ErrStray = errors.New("a function ignores the cancellation of its context and is still running")
+	ErrStray = core.ErrStray
 	// ErrDiskFull reports that this node's disk is full or its quota is used up.
 	ErrDiskFull = storage.ErrFull
 	// ErrInUse reports that another process uses the node's directory.

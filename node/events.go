@@ -4,7 +4,6 @@ import (
 	"context"
 
 	"github.com/meshnode/meshnode/api"
-	"github.com/meshnode/meshnode/internal/doctor/events"
 )
 
 // MeshEvent is something that the operator of a mesh should know. See [api.MeshEvent].
@@ -17,13 +16,16 @@ type EventCounts = api.EventCounts
 // it last had a listener, and then with new ones. It returns when each fails or falls thousands of events behind,
 // ctx is done or the node stops. It fails with ErrInput if last is negative.
 func (n *Node) Events(ctx context.Context, last int, each func(MeshEvent) error) error {
+	if n.events == nil {
+		return lacks("events")
+	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	stop := context.AfterFunc(n.group.Context(), cancel)
+	stop := context.AfterFunc(n.core.Group.Context(), cancel)
 	defer stop()
 
 	err := n.events.Follow(ctx, last, each)
-	if stopped := n.group.Err(); stopped != nil {
+	if stopped := n.core.Group.Err(); stopped != nil {
 		return stopped
 	}
 	return err
@@ -31,12 +33,9 @@ func (n *Node) Events(ctx context.Context, last int, each func(MeshEvent) error)
 
 // EventCounts returns the sums of the recorded events. The node then records events for 15 minutes, even without
 // another listener.
-func (n *Node) EventCounts() EventCounts { return n.events.Counts() }
-
-func (n *Node) openEvents() (err error) {
-	n.events, err = events.New(events.Config{
-		Cluster: n.cluster, Store: n.store, Jobs: n.jobs, Runs: n.batch.ScheduledRuns, Short: n.short, Logger: n.cfg.Logger,
-		Command: n.cfg.OnEvent, Dir: n.cfg.Dir,
-	})
-	return err
+func (n *Node) EventCounts() EventCounts {
+	if n.events == nil {
+		return EventCounts{}
+	}
+	return n.events.Counts()
 }

@@ -64,7 +64,7 @@ func startMesh(t *testing.T, size int) []*Node {
 		nodes = append(nodes, startNode(t, nodes[0], Config{}))
 	}
 	for _, n := range nodes {
-		waitFor(t, "all nodes know each other", func() bool { return n.Status().Peers == size-1 && len(n.cluster.Storing()) == size })
+		waitFor(t, "all nodes know each other", func() bool { return n.Status().Peers == size-1 && len(n.core.Cluster.Storing()) == size })
 	}
 	return nodes
 }
@@ -137,7 +137,7 @@ func joinBare(t *testing.T, n *Node, roles ...string) *bareMember {
 		<-ended
 		_ = m.Close()
 	})
-	waitFor(t, "the member has joined", func() bool { return n.mesh.IsMember(m.ID()) && m.IsMember(n.ID()) })
+	waitFor(t, "the member has joined", func() bool { return n.core.Mesh.IsMember(m.ID()) && m.IsMember(n.ID()) })
 	return &bareMember{m, n}
 }
 

@@ -31,8 +31,8 @@ func TestIPFSBetweenMeshes(t *testing.T) {
 	added, err := first.Add(t.Context(), path, nil)
 	must(t, err)
 	second := startNode(t, first, Config{SwarmKey: key})
-	waitFor(t, "the second knows the first", func() bool { return len(second.mesh.Alive()) == 2 })
-	if whole, err := second.store.Complete(t.Context(), added.CID); err != nil || whole {
+	waitFor(t, "the second knows the first", func() bool { return len(second.core.Mesh.Alive()) == 2 })
+	if whole, err := second.core.Store.Complete(t.Context(), added.CID); err != nil || whole {
 		t.Fatalf("the second holds it already: %v", err)
 	}
 	p, err := second.PublishIPFS(t.Context(), added.CID)
@@ -50,7 +50,7 @@ func TestIPFSBetweenMeshes(t *testing.T) {
 	}
 
 	other := startNode(t, nil, Config{SwarmKey: key})
-	blocks, size := other.store.Stats()
+	blocks, size := other.core.Store.Stats()
 	if _, err := other.FetchIPFS(t.Context(), IPFSFetch{CID: added.CID}, nil); !errors.Is(err, ErrNoIPFSPeer) {
 		t.Errorf("got %v", err)
 	}
@@ -76,7 +76,7 @@ func TestIPFSBetweenMeshes(t *testing.T) {
 	if _, err := third.FetchIPFS(t.Context(), IPFSFetch{CID: added.CID, From: there.Addrs, Wait: 300 * time.Millisecond}, nil); !errors.Is(err, ErrNotOnIPFS) {
 		t.Errorf("got %v", err)
 	}
-	if b, s := third.store.Stats(); b > blocks || s > size {
+	if b, s := third.core.Store.Stats(); b > blocks || s > size {
 		t.Errorf("%d blocks are left behind", b-blocks)
 	}
 }

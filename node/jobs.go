@@ -14,19 +14,19 @@ import (
 // When it returns, the job no longer needs this node, unless the spec says that it is attached. It
 // fails with ErrInput, ErrNoCapableNode and ErrOldMembers.
 func (n *Node) Submit(ctx context.Context, spec JobSpec, progress Progress) (protocol.CID, error) {
-	return n.submit.Submit(ctx, spec, progress)
+	return n.core.Submit.Submit(ctx, spec, progress)
 }
 
 // Detach returns when an attached job of this node no longer reads its local input files, so that they
 // may change. The node then commits the job without further delay. Detach does nothing for other jobs.
 func (n *Node) Detach(ctx context.Context, job protocol.CID) error {
-	return n.submit.EarlyJobs.Detach(ctx, job)
+	return n.core.Submit.EarlyJobs.Detach(ctx, job)
 }
 
 // Plan prepares a job as Submit does, including its inputs, and describes it without submitting it.
 // It fails as Submit does, except that a job that no live node can run still has a plan.
 func (n *Node) Plan(ctx context.Context, spec JobSpec, progress Progress) (Plan, error) {
-	return n.submit.Plan(ctx, spec, progress)
+	return n.core.Submit.Plan(ctx, spec, progress)
 }
 
 // Jobs returns the jobs that live members in all regions know, newest first. If they are too many for one
@@ -53,7 +53,7 @@ func (n *Node) FindJobs(ctx context.Context, query JobQuery) (JobList, error) {
 	if err != nil {
 		return JobList{}, err
 	}
-	list, err := n.jobs.List(ctx, q)
+	list, err := n.core.Jobs.List(ctx, q)
 	if query.CheckActors {
 		n.actors.Annotate(ctx, list.Jobs)
 	}
@@ -79,14 +79,14 @@ type ResolvedJob = api.ResolvedJob
 // newest such job, if it has one, and no job if all of those were removed. ResolveJob fails with
 // ErrUnknownJob, ErrInput and ErrNoAccess.
 func (n *Node) ResolveJob(ctx context.Context, text string, use JobUse) (ResolvedJob, error) {
-	return n.finder.ResolveFor(ctx, text, use)
+	return n.access.Finder.ResolveFor(ctx, text, use)
 }
 
 // JobStatus returns the progress of a job, and the open sessions in its scripts. It fails with ErrUnknownJob.
 func (n *Node) JobStatus(ctx context.Context, job protocol.CID) (JobStatus, error) {
-	st, err := n.jobs.Status(ctx, job)
+	st, err := n.core.Jobs.Status(ctx, job)
 	if err == nil {
-		n.finder.Annotate(ctx, &st)
+		n.access.Finder.Annotate(ctx, &st)
 		n.watcher.Annotate(ctx, &st)
 	}
 	return st, err
@@ -95,7 +95,7 @@ func (n *Node) JobStatus(ctx context.Context, job protocol.CID) (JobStatus, erro
 // JobInputs returns the roots of a job's inputs. It fails with ErrUnknownJob if this node does not
 // have the job's manifest.
 func (n *Node) JobInputs(ctx context.Context, job protocol.CID) ([]protocol.CID, error) {
-	return n.jobs.Inputs(ctx, job)
+	return n.core.Jobs.Inputs(ctx, job)
 }
 
 // Wait returns when a job has ended. It calls report, which may be nil, with each change it sees. It
@@ -103,7 +103,7 @@ func (n *Node) JobInputs(ctx context.Context, job protocol.CID) ([]protocol.CID,
 // ErrUnknownJob if the job was removed, or if the nodes that should know it respond that they do not. Follow, Watch
 // and FollowLogs wait in the same way.
 func (n *Node) Wait(ctx context.Context, job protocol.CID, report func(JobStatus)) (JobStatus, error) {
-	return n.jobs.Wait(ctx, job, report)
+	return n.core.Jobs.Wait(ctx, job, report)
 }
 
 // Follow calls each once for every task of a stage, as the tasks finish, and returns when all have or
@@ -111,41 +111,41 @@ func (n *Node) Wait(ctx context.Context, job protocol.CID, report func(JobStatus
 // although another may count later. It fails with ErrUnknownJob, with ErrInput if the job has no such
 // stage, and with the error of each.
 func (n *Node) Follow(ctx context.Context, job protocol.CID, stage string, each func(TaskDone) error) (JobStatus, error) {
-	return n.jobs.Follow(ctx, job, stage, each)
+	return n.core.Jobs.Follow(ctx, job, stage, each)
 }
 
 // Watch is like Follow, but does not copy the results to this node. TaskDone.Content is always nil.
 func (n *Node) Watch(ctx context.Context, job protocol.CID, stage string, each func(TaskDone) error) (JobStatus, error) {
-	return n.jobs.Watch(ctx, job, stage, each)
+	return n.core.Jobs.Watch(ctx, job, stage, each)
 }
 
 // Result writes a job's result to w. Provisional reports that the result does not have all its copies
 // yet. Result fails with ErrUnknownJob, ErrNotFinished, ErrJobFailed and ErrNotFound.
 func (n *Node) Result(ctx context.Context, job protocol.CID, w io.Writer) (provisional bool, err error) {
-	return n.jobs.Result(ctx, job, w)
+	return n.core.Jobs.Result(ctx, job, w)
 }
 
 // Parts returns the files that a job's result concatenates, one for each task of its last stage. It
 // fails as Result does.
 func (n *Node) Parts(ctx context.Context, job protocol.CID) ([]protocol.CID, error) {
-	return n.jobs.Parts(ctx, job)
+	return n.core.Jobs.Parts(ctx, job)
 }
 
 // ResultParts writes those files to a new directory as part-00000, part-00001 and so on. It fails as
 // Result does.
 func (n *Node) ResultParts(ctx context.Context, job protocol.CID, path string) (provisional bool, err error) {
-	return n.jobs.ResultParts(ctx, job, path)
+	return n.core.Jobs.ResultParts(ctx, job, path)
 }
 
 // RunningLogs is like Logs for the runs that are in progress, of which it has only the latest lines.
 func (n *Node) RunningLogs(ctx context.Context, job protocol.CID, each func(LogEntry) error) error {
-	return n.jobs.RunningLogs(ctx, job, each)
+	return n.core.Jobs.RunningLogs(ctx, job, each)
 }
 
 // Logs calls each with the log of every finished run, including failed and interrupted ones, in task
 // order. It fails with ErrUnknownJob.
 func (n *Node) Logs(ctx context.Context, job protocol.CID, each func(LogEntry) error) error {
-	return n.jobs.Logs(ctx, job, each)
+	return n.core.Jobs.Logs(ctx, job, each)
 }
 
 // FollowLogs calls each with the logs of a job's finished runs, and then with what its tasks write to
@@ -153,71 +153,73 @@ func (n *Node) Logs(ctx context.Context, job protocol.CID, each func(LogEntry) e
 // writes faster than it is read, a line says how much was left out. FollowLogs fails with
 // ErrUnknownJob, and with the error of each.
 func (n *Node) FollowLogs(ctx context.Context, job protocol.CID, each func(LogPart) error) (JobStatus, error) {
-	return n.jobs.FollowLogs(ctx, job, each)
+	return n.core.Jobs.FollowLogs(ctx, job, each)
 }
 
 // Runs returns the runs of a job's tasks in task order, including those that have not ended or do not count.
 // It fails with ErrUnknownJob and ErrNotFound.
 func (n *Node) Runs(ctx context.Context, job protocol.CID) ([]JobRun, error) {
-	return n.jobs.ListRuns(ctx, job)
+	return n.core.Jobs.ListRuns(ctx, job)
 }
 
 // ChangedOutcomes lists the earlier jobs whose void failures let a job start, and the retries and dependents that
 // its own void failures let start. It fails with ErrUnknownJob.
 func (n *Node) ChangedOutcomes(ctx context.Context, job protocol.CID) ([]ChangedOutcome, error) {
-	return n.jobs.ChangedOutcomes(ctx, job)
+	return n.core.Jobs.ChangedOutcomes(ctx, job)
 }
 
 // Candidates says for each member whether it can run a command or a script, and why not. It fails with ErrInput.
 func (n *Node) Candidates(ctx context.Context, q CandidateQuery) (Candidates, error) {
-	return runnable.Candidates(ctx, n.cluster, q)
+	return runnable.Candidates(ctx, n.core.Cluster, q)
 }
 
 // JobCandidates says why each member does not run a job's next task. It is empty unless the job waits for a node.
 // It fails with ErrUnknownJob, and with ErrNotFound if the job's manifest is out of reach.
 func (n *Node) JobCandidates(ctx context.Context, job protocol.CID) ([]protocol.Candidate, error) {
-	return n.jobs.Candidates(ctx, job)
+	return n.core.Jobs.Candidates(ctx, job)
 }
 
 // Counters returns the sums of a job's counters over its finished tasks, sorted by group and name.
 // Each task counts once, however often it ran. Counters fails with ErrUnknownJob.
 func (n *Node) Counters(ctx context.Context, job protocol.CID) ([]Counter, error) {
-	return n.jobs.Counters(ctx, job)
+	return n.core.Jobs.Counters(ctx, job)
 }
 
 // FindTask parses STAGE/INDEX, where the stage is a number or a unique name. It fails with
 // ErrUnknownJob and ErrUnknownTask.
 func (n *Node) FindTask(ctx context.Context, job protocol.CID, text string) (protocol.Key, error) {
-	return n.jobs.FindTask(ctx, job, text)
+	return n.core.Jobs.FindTask(ctx, job, text)
 }
 
 // Explain returns the history and the current state of a job, or of one of its tasks if task is not
 // nil. It fails with ErrUnknownJob and ErrUnknownTask.
 func (n *Node) Explain(ctx context.Context, job protocol.CID, task *protocol.Key) (Explanation, error) {
-	e, err := n.jobs.Explain(ctx, job, task)
+	e, err := n.core.Jobs.Explain(ctx, job, task)
 	if err == nil {
-		n.finder.AddAttempts(ctx, &e.Job)
+		n.access.Finder.AddAttempts(ctx, &e.Job)
 	}
 	return e, err
 }
 
 // Cancel ends a job without a result. It fails with ErrUnknownJob and ErrEnded.
-func (n *Node) Cancel(ctx context.Context, job protocol.CID) error { return n.jobs.Cancel(ctx, job) }
+func (n *Node) Cancel(ctx context.Context, job protocol.CID) error {
+	return n.core.Jobs.Cancel(ctx, job)
+}
 
 // Stop prevents a job from starting more tasks. The job ends when its running tasks do. Stop fails as
 // Cancel does.
-func (n *Node) Stop(ctx context.Context, job protocol.CID) error { return n.jobs.Stop(ctx, job) }
+func (n *Node) Stop(ctx context.Context, job protocol.CID) error { return n.core.Jobs.Stop(ctx, job) }
 
 // TakeOver lets this portable node, and those that it reaches, run a job until they next meet a stationary node.
 // The job may then run twice. TakeOver fails with ErrUnknownJob and ErrEnded, and with ErrInput if this node is
 // stationary, reaches a stationary one or stores no data.
 func (n *Node) TakeOver(ctx context.Context, job protocol.CID) error {
-	return n.engine.TakeOver(ctx, job)
+	return n.core.Engine.TakeOver(ctx, job)
 }
 
 // RemoveJob deletes an ended job, after which it is unknown. Its result, logs and inputs become
 // garbage on every node, unless a path, a pin or another job needs them. Jobs that already wait for it
 // still learn how it ended. RemoveJob fails with ErrUnknownJob, ErrNotSubmitter and ErrNotFinished.
 func (n *Node) RemoveJob(ctx context.Context, job protocol.CID) (RemovedJob, error) {
-	return n.jobs.Remove(ctx, job)
+	return n.core.Jobs.Remove(ctx, job)
 }

@@ -163,7 +163,7 @@ func checkLegacyPins(t *testing.T, n *Node) {
 		}
 	}
 	must(t, n.Unpin(t.Context(), songs))
-	must(t, n.content.AdoptLegacy(t.Context()))
+	must(t, n.core.Content.AdoptLegacy(t.Context()))
 	if pins := left(songs); len(pins) != 0 {
 		t.Errorf("unpinned content has pins %+v", pins)
 	}
@@ -179,7 +179,7 @@ func checkLegacyPins(t *testing.T, n *Node) {
 		_, err := n.Collect(t.Context(), CollectOptions{All: true})
 		must(t, err)
 	}
-	if here, _ := n.store.Has(t.Context(), numbers); here {
+	if here, _ := n.core.Store.Has(t.Context(), numbers); here {
 		t.Error("unpinned content was not collected")
 	}
 }

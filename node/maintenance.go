@@ -11,6 +11,7 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/lifetime"
+	"github.com/meshnode/meshnode/internal/core"
 	"github.com/meshnode/meshnode/internal/data/repair"
 	"github.com/meshnode/meshnode/storage"
 )
@@ -75,7 +76,7 @@ var (
 // DrainOptions.Force is set. It returns to service if the other nodes have no room; see
 // DrainStatus.Resumed.
 func (n *Node) Drain(ctx context.Context, o DrainOptions, report func(DrainStatus)) (DrainStatus, error) {
-	return n.drainer.Drain(ctx, o, report)
+	return n.core.Drainer.Drain(ctx, o, report)
 }
 
 // StopTasks makes the node refuse tasks, and stops those that it runs. It waits until they have ended,
@@ -83,12 +84,12 @@ func (n *Node) Drain(ctx context.Context, o DrainOptions, report func(DrainStatu
 // Drain does. Undrain makes the node accept tasks again.
 func (n *Node) StopTasks(ctx context.Context) error {
 	const poll = 20 * time.Millisecond
-	if err := n.group.Err(); err != nil {
+	if err := n.core.Group.Err(); err != nil {
 		return err
 	}
-	err := n.engine.Drain(ctx, true)
+	err := n.core.Engine.Drain(ctx, true)
 	for running := 1; err == nil && running > 0; {
-		if running, _, err = n.engine.Backlog(ctx); running > 0 {
+		if running, _, err = n.core.Engine.Backlog(ctx); running > 0 {
 			lifetime.Sleep(ctx, poll)
 		}
 	}
@@ -97,22 +98,22 @@ func (n *Node) StopTasks(ctx context.Context) error {
 
 // KillScripts kills the scripts that StopTasks or Drain has stopped and that are still in their grace period, and
 // says so in their logs. Call StopTasks again to wait until their runs have ended.
-func (n *Node) KillScripts() []KilledScript { return n.runner.KillScripts() }
+func (n *Node) KillScripts() []KilledScript { return n.commands.Scripts.KillScripts() }
 
 // Undrain returns the node to service, and cancels a Drain in progress.
-func (n *Node) Undrain(ctx context.Context) error { return n.drainer.Undrain(ctx) }
+func (n *Node) Undrain(ctx context.Context) error { return n.core.Drainer.Undrain(ctx) }
 
 // Draining reports whether the node refuses new work and new copies.
-func (n *Node) Draining() bool { return n.cluster.Leaving() }
+func (n *Node) Draining() bool { return n.core.Cluster.Leaving() }
 
 // Holdings counts the files and results that this node holds, and their bytes.
 func (n *Node) Holdings(ctx context.Context) (roots int, size int64, err error) {
-	return n.repair.Holdings(ctx)
+	return n.core.Repair.Holdings(ctx)
 }
 
 // Exposure asks the live portable nodes of this region what would be unavailable if all of them left now. It
 // waits for them for at most two seconds.
-func (n *Node) Exposure(ctx context.Context) Exposure { return n.exposure.Survey(ctx) }
+func (n *Node) Exposure(ctx context.Context) Exposure { return n.core.Exposure.Survey(ctx) }
 
 // Short asks the live members of this region how much content has too few copies. They recount a few
 // seconds after content is added, a job ends or the members change. Members that are not connected,
@@ -124,13 +125,13 @@ func (n *Node) Short(ctx context.Context) Short {
 
 // short is like Short, and also reports whether no storing member was left out.
 func (n *Node) short(ctx context.Context) (_ Short, complete bool) {
-	s, complete := n.repair.Shortage(ctx)
-	return Short{Roots: s.Roots, Copies: s.Copies, Results: s.Results, Segments: s.Segments, Keeping: len(n.cluster.Storing())}, complete
+	s, complete := n.core.Repair.Shortage(ctx)
+	return Short{Roots: s.Roots, Copies: s.Copies, Results: s.Results, Segments: s.Segments, Keeping: len(n.core.Cluster.Storing())}, complete
 }
 
 // Collect removes the blocks on this node that nothing keeps. The node also does this periodically.
 func (n *Node) Collect(ctx context.Context, o CollectOptions) (Collected, error) {
-	return n.collector.Collect(ctx, o)
+	return n.core.Collector.Collect(ctx, o)
 }
 
 // StoreUsage divides the bytes of a node's store among their owners. See [api.StoreUsage].
@@ -142,28 +143,28 @@ type JobBytes = api.JobBytes
 // StoreUsage returns what takes the space in the store of each live member of this region. It leaves out
 // those that do not respond, or run an earlier release.
 func (n *Node) StoreUsage(ctx context.Context) []StoreUsage {
-	return n.collector.Usage(ctx)
+	return n.core.Collector.Usage(ctx)
 }
 
 // Scrub verifies every block on this node against its CID, at up to rate bytes per second, or without
 // a limit if rate is 0. It removes damaged blocks and fetches them again from other nodes. Report, which
 // may be nil, receives the number of damaged blocks so far.
 func (n *Node) Scrub(ctx context.Context, rate int64, report func(done int64)) (Scrubbed, error) {
-	return n.checker.Scrub(ctx, rate, report)
+	return n.core.Checker.Scrub(ctx, rate, report)
 }
 
 // Check verifies every block on this node, as Scrub does, and fetches the missing blocks of everything
 // that the node keeps. It then checks and repairs the shared tree; see TreeCheck. Progress, which may
 // be nil, receives the bytes read.
 func (n *Node) Check(ctx context.Context, rate int64, progress Progress) (Checked, error) {
-	return n.checker.Check(ctx, rate, progress)
+	return n.core.Checker.Check(ctx, rate, progress)
 }
 
 // CheckDir checks the store in the directory of a node that is not running. It removes damaged blocks,
 // which the node fetches again when it starts, and rebuilds a database that cannot be opened. It fails
 // with ErrInUse if the node is running, and with fs.ErrNotExist if there is no store.
 func CheckDir(ctx context.Context, dir string, rate int64, progress Progress) (Checked, error) {
-	store := filepath.Join(dir, storeDir)
+	store := filepath.Join(dir, core.StoreDir)
 	if _, err := os.Stat(store); errors.Is(err, fs.ErrNotExist) {
 		return Checked{Stopped: true}, fmt.Errorf("%s: no node has stored anything there: %w", dir, fs.ErrNotExist)
 	}

@@ -19,7 +19,7 @@ import (
 func countCopies(t *testing.T, nodes []*Node, root protocol.CID) (copies int) {
 	t.Helper()
 	for _, n := range nodes {
-		complete, err := n.store.Complete(t.Context(), root)
+		complete, err := n.core.Store.Complete(t.Context(), root)
 		must(t, err)
 		if complete {
 			copies++
@@ -60,7 +60,7 @@ func TestSpaceIsFreedAfterDrain(t *testing.T) {
 		waitFor(t, fmt.Sprint("node ", i, " is empty"), func() bool {
 			_, err := n.Collect(ctx, CollectOptions{All: true})
 			must(t, err)
-			blocks, _ := n.store.Stats()
+			blocks, _ := n.core.Store.Stats()
 			return blocks == 0
 		})
 		if took := time.Since(began); took > 15*time.Second {

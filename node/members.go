@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"github.com/meshnode/meshnode/api"
-	"github.com/meshnode/meshnode/internal/data/entries"
 	"github.com/meshnode/meshnode/internal/doctor/checkup"
 	"github.com/meshnode/meshnode/internal/net/cluster"
 	"github.com/meshnode/meshnode/internal/net/mesh"
@@ -35,12 +34,12 @@ const (
 
 // Peers returns the members of this node's region: this node first, then the others by name and ID,
 // then those that are Away, most recently seen first.
-func (n *Node) Peers() []Peer { return n.cluster.Peers() }
+func (n *Node) Peers() []Peer { return n.core.Cluster.Peers() }
 
 // AllPeers returns Peers followed by the members of other regions. Silent lists the regions in which
 // no member responded.
 func (n *Node) AllPeers(ctx context.Context) (peers []Peer, silent []string) {
-	return n.cluster.AllPeers(ctx)
+	return n.core.Cluster.AllPeers(ctx)
 }
 
 // Slots returns the total slots of the peers that are alive and accept work.
@@ -52,7 +51,7 @@ type Region = api.Region
 // Regions returns the known regions of the mesh: this node's first, then the others by name.
 func (n *Node) Regions() []Region {
 	var out []Region
-	for _, r := range n.mesh.Regions() {
+	for _, r := range n.core.Mesh.Regions() {
 		region := Region{Name: r.Name, Own: r.Own, Members: r.Members, Slots: r.Slots, Free: r.Free}
 		if !r.Heard.IsZero() {
 			region.Heard = &r.Heard
@@ -69,7 +68,7 @@ func (n *Node) Meet(ctx context.Context, addr string) error {
 	if _, err := mesh.ParseBootstrap(addr); err != nil {
 		return fmt.Errorf("%w: %w", ErrInput, err)
 	}
-	err := n.mesh.Connect(ctx, addr)
+	err := n.core.Mesh.Connect(ctx, addr)
 	if errors.Is(err, auth.ErrSpent) { // either side may have noticed
 		return errors.New("that node's token was already used by another node; create a new token (meshnode invite), and start that node with it")
 	}
@@ -82,12 +81,12 @@ func (n *Node) Meet(ctx context.Context, addr string) error {
 
 // Seeking returns the addresses, as HOST:PORT, at which a node that has not joined yet is looking for
 // a member. It is empty for any other node.
-func (n *Node) Seeking() []string { return n.mesh.JoinAddrs() }
+func (n *Node) Seeking() []string { return n.core.Mesh.JoinAddrs() }
 
 // SeekingProblem says why the last dial to one of those addresses failed, or returns "".
 func (n *Node) SeekingProblem() string {
 	var texts []string
-	for _, c := range n.mesh.Health().Contacts {
+	for _, c := range n.core.Mesh.Health().Contacts {
 		if c.Failure != nil {
 			text, _ := checkup.Why(c.Failure)
 			texts = append(texts, text)
@@ -98,27 +97,8 @@ func (n *Node) SeekingProblem() string {
 
 // Addrs returns the addresses at which others may be able to dial this node, best first, for their
 // [Node.Meet]. It is empty until the node listens, which it does while it waits to be admitted.
-func (n *Node) Addrs() []string { return n.mesh.OfferedAddrs() }
+func (n *Node) Addrs() []string { return n.core.Mesh.OfferedAddrs() }
 
 // ForsookMesh reports whether this start abandoned an empty mesh that the node had founded, in order
 // to join another.
-func (n *Node) ForsookMesh() bool { return n.mesh.AbandonedMesh() }
-
-// describeData describes what this node would lose by abandoning its mesh, or returns "".
-func (n *Node) describeData() (string, error) {
-	names, err := entries.CountLive(n.store.Entries())
-	jobs, jobsErr := n.ledgers.Jobs()
-	blocks, _ := n.store.Stats()
-	var parts []string
-	add := func(count int, singular, plural string) {
-		if count == 1 {
-			parts = append(parts, "1 "+singular)
-		} else if count > 1 {
-			parts = append(parts, fmt.Sprintf("%d %s", count, plural))
-		}
-	}
-	add(names, "name of a file, key or pin", "names of files, keys and pins")
-	add(len(jobs), "job", "jobs")
-	add(int(blocks), "block of files", "blocks of files")
-	return strings.Join(parts, ", "), errors.Join(err, jobsErr)
-}
+func (n *Node) ForsookMesh() bool { return n.core.Mesh.AbandonedMesh() }

@@ -25,9 +25,9 @@ func TestGossipCarriesCapabilities(t *testing.T) {
 	first := startNode(t, nil, Config{})
 	second := startNode(t, first, Config{Slots: 3, Memory: 5 << 30, Labels: []string{"gpu"}})
 	block := []byte("block")
-	must(t, second.store.Put(t.Context(), protocol.NewCID(protocol.CodecRaw, block), block))
+	must(t, second.core.Store.Put(t.Context(), protocol.NewCID(protocol.CodecRaw, block), block))
 	// A report from an earlier run replaces whatever the second node has said directly, and is ignored.
-	forgetResponses := func() { first.cluster.SetCapabilities(second.ID(), second.mesh.Boot()+2, protocol.Needs{}) }
+	forgetResponses := func() { first.core.Cluster.SetCapabilities(second.ID(), second.core.Mesh.Boot()+2, protocol.Needs{}) }
 	var p Peer
 	waitFor(t, "a load report and a heartbeat of the second node arrive", func() bool {
 		forgetResponses()
@@ -37,13 +37,13 @@ func TestGossipCarriesCapabilities(t *testing.T) {
 		}
 		return p.Memory == 5<<30 && p.Blocks > 0 && p.Latency > 0
 	})
-	has := second.cfg.capabilities()
+	has := second.core.Cluster.Capabilities()
 	if p.FreeMemory != 5<<30 || p.FreeDisk <= 0 || p.Bytes <= 0 || p.Slots != 3 || !slices.Equal(p.Labels, []string{"gpu"}) ||
 		!slices.Equal(p.Kinds, has.Kinds) || !slices.Equal(p.Funcs, has.Funcs) {
 		t.Errorf("the first node sees the second as %+v", p)
 	}
 	forgetResponses()
-	nodes := first.cluster.Nodes()
+	nodes := first.core.Cluster.Nodes()
 	i := slices.IndexFunc(nodes, func(n scheduler.Node) bool { return n.ID == second.ID() })
 	if i < 0 || nodes[i].Can(protocol.Needs{Kinds: []protocol.ProgramKind{protocol.Func}, Funcs: has.Funcs, Labels: []string{"gpu"}, Memory: 4 << 30}) != "" {
 		t.Errorf("coordinators on the first node see %+v", nodes)

@@ -36,7 +36,7 @@ func TestPinsExpire(t *testing.T) {
 	}
 
 	here := func(c protocol.CID) bool {
-		has, err := n.store.Has(t.Context(), c)
+		has, err := n.core.Store.Has(t.Context(), c)
 		must(t, err)
 		return has
 	}
@@ -48,7 +48,7 @@ func TestPinsExpire(t *testing.T) {
 		{2 * time.Hour, map[protocol.CID]bool{short.CID: false, longer.CID: true, forever.CID: true}},
 		{4 * time.Hour, map[protocol.CID]bool{short.CID: false, longer.CID: false, forever.CID: true}},
 	} {
-		n.clock.SetOffset(at.after)
+		n.core.Clock.SetOffset(at.after)
 		for range 2 { // a block that was read survives one collection
 			n.EndLeases()
 			_, err := n.Collect(t.Context(), CollectOptions{All: true})

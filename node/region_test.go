@@ -26,9 +26,9 @@ func twoRegions(t *testing.T, home, attic int) (atHome, inAttic []*Node) {
 	for _, side := range [][]*Node{atHome, inAttic} {
 		for _, n := range side {
 			waitFor(t, "each node knows its region and the other one", func() bool {
-				regions := n.mesh.Regions()
+				regions := n.core.Mesh.Regions()
 				return n.Status().Neighbours() == len(side)-1 && n.Status().Peers == home+attic-1 &&
-					len(n.cluster.Nodes()) == len(side) && len(n.mesh.RegionContacts()) == 1 &&
+					len(n.core.Cluster.Nodes()) == len(side) && len(n.core.Mesh.RegionContacts()) == 1 &&
 					!slices.ContainsFunc(regions, func(r region.Info) bool { return r.Members == 0 })
 			})
 		}
@@ -75,13 +75,13 @@ func TestJobSpillsOver(t *testing.T) {
 		st, err := n.JobStatus(t.Context(), job)
 		must(t, err)
 		if took := time.Since(began); st.State != protocol.StateFinal || took > 5*time.Second {
-			t.Errorf("%s says after %s that it is %s", n.mesh.Region(), took, st.State)
+			t.Errorf("%s says after %s that it is %s", n.core.Mesh.Region(), took, st.State)
 		}
 		var got bytes.Buffer
 		_, err = n.Result(t.Context(), job, &got)
 		must(t, err)
 		if !bytes.Equal(got.Bytes(), want) {
-			t.Errorf("%s gets another result: %d bytes", n.mesh.Region(), got.Len())
+			t.Errorf("%s gets another result: %d bytes", n.core.Mesh.Region(), got.Len())
 		}
 	}
 }
@@ -92,7 +92,7 @@ func TestJobFindsLabelInOtherRegion(t *testing.T) {
 	t.Parallel()
 	home, attic := twoRegions(t, 2, 1)
 	gpu := startNode(t, attic[0], Config{Region: "attic", Labels: []string{"gpu"}})
-	waitFor(t, "its region knows it", func() bool { return len(attic[0].cluster.Nodes()) == 2 })
+	waitFor(t, "its region knows it", func() bool { return len(attic[0].core.Cluster.Nodes()) == 2 })
 	path, want := writeLines(t, 10)
 	job, err := home[1].Submit(t.Context(), JobSpec{
 		Map: ProgramSpec{Kind: protocol.Func, Func: "upper"}, Inputs: []string{path}, Split: split,
@@ -164,11 +164,11 @@ func TestPartsAreFoundAcrossRegions(t *testing.T) {
 	var parts []storage.Part
 	for i, n := range home[1:] {
 		text := bytes.Repeat([]byte{byte('a' + i)}, 3<<20) // of several blocks
-		c, size, err := storage.Write(t.Context(), n.store, bytes.NewReader(text))
+		c, size, err := storage.Write(t.Context(), n.core.Store, bytes.NewReader(text))
 		must(t, err)
 		want, parts = append(want, text...), append(parts, storage.Part{CID: c, Size: size})
 	}
-	root, _, err := storage.Concat(t.Context(), home[0].store, parts)
+	root, _, err := storage.Concat(t.Context(), home[0].core.Store, parts)
 	must(t, err)
 	for _, n := range []*Node{attic[0], home[2]} {
 		var got bytes.Buffer
@@ -186,7 +186,7 @@ func TestAddedFileOutlivesItsRegion(t *testing.T) {
 	added, err := home[0].Add(t.Context(), path, nil)
 	must(t, err)
 	waitFor(t, "a copy is made elsewhere", func() bool {
-		return slices.ContainsFunc(attic, func(n *Node) bool { whole, err := n.store.Complete(t.Context(), added.CID); return err == nil && whole })
+		return slices.ContainsFunc(attic, func(n *Node) bool { whole, err := n.core.Store.Complete(t.Context(), added.CID); return err == nil && whole })
 	})
 	for _, n := range home {
 		n.Kill()

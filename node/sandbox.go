@@ -3,10 +3,8 @@ package node
 import (
 	"fmt"
 
-	"github.com/meshnode/meshnode/internal/exec/command"
 	"github.com/meshnode/meshnode/internal/exec/released"
 	"github.com/meshnode/meshnode/internal/exec/sandbox"
-	"github.com/meshnode/meshnode/internal/exec/task"
 	"github.com/meshnode/meshnode/internal/exec/tenant"
 )
 
@@ -42,14 +40,3 @@ func (n *Node) openSandbox() (err error) {
 // Tenants returns the members whose commands this node runs, or nil if it runs no commands. It is
 // for the module's own socket server.
 func (n *Node) Tenants() *released.Set { return (*released.Set)(n.tenants) }
-
-// subprocesses returns what runs the modules and commands of tasks.
-func (n *Node) subprocesses() task.Subprocesses {
-	if shell := n.cfg.faults().Shell; shell != nil {
-		return command.Simulator{Shell: shell, Dir: n.cfg.path(scratchDir)}
-	}
-	if n.cfg.Guests != nil {
-		return n.cfg.Guests.Pool
-	}
-	return n.children
-}

@@ -23,7 +23,7 @@ func TestScheduleKeepsItsInputs(t *testing.T) {
 	ctx, dir, file := t.Context(), t.TempDir(), filepath.Join(t.TempDir(), "greeting")
 	worker := startNode(t, nil, Config{Dir: dir, AllowExec: true})
 	submitter := startNode(t, worker, Config{})
-	waitFor(t, "the nodes know each other", func() bool { return len(submitter.cluster.Storing()) == 2 })
+	waitFor(t, "the nodes know each other", func() bool { return len(submitter.core.Cluster.Storing()) == 2 })
 	must(t, os.WriteFile(file, []byte("hello\n"), 0o600))
 	input := filepath.Join(t.TempDir(), "input")
 	must(t, os.WriteFile(input, []byte("input\n"), 0o600))

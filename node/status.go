@@ -41,14 +41,14 @@ const (
 
 // Status returns the current status of the node.
 func (n *Node) Status() Status {
-	m, regions := n.mesh, n.Regions()
+	m, regions := n.core.Mesh, n.Regions()
 	st := Status{
-		ID: n.ID(), Name: n.cfg.Name, Dir: n.cfg.Dir, Version: n.cfg.Version, Gateway: n.cfg.Gateway, Slots: n.cfg.Slots,
+		ID: n.ID(), Name: n.core.Config.Name, Dir: n.cfg.Dir, Version: n.core.Config.Version, Gateway: n.cfg.Gateway, Slots: n.core.Config.Slots,
 		Addrs: m.Addrs(), Mesh: m.MeshID(), Region: m.Region(), Regions: regions, Roles: m.Roles(n.ID()),
-		Peers: len(n.cluster.Others(m.Alive())), Draining: n.Draining(), Paused: n.pause.State(), Portable: n.cfg.Portable,
-		Copying: n.pending.Count(), ClockOffset: n.clock.Offset().Seconds(),
+		Peers: len(n.core.Cluster.Others(m.Alive())), Draining: n.Draining(), Paused: n.core.Pause.State(), Portable: n.cfg.Portable,
+		Copying: n.core.Pending.Count(), ClockOffset: n.core.Clock.Offset().Seconds(),
 		Health: m.HealthScore(), GossipBytes: m.GossipBytes(), Reachability: n.Reachability(), Traffic: m.Traffic(), Twin: m.Twin(),
-		Refused: n.refused.All(), Sent: n.wire.Sent(), Received: n.wire.Received(),
+		Refused: n.core.Refused.All(), Sent: n.core.Wire.Sent(), Received: n.core.Wire.Received(),
 	}
 	for _, r := range regions {
 		if !r.Own {
@@ -56,17 +56,17 @@ func (n *Node) Status() Status {
 		}
 	}
 	older := m.LegacyMembers()
-	for _, member := range n.cluster.Offline() {
+	for _, member := range n.core.Cluster.Offline() {
 		if _, running := older[member.ID]; !running {
 			st.Away++
 		}
 	}
-	if err := n.store.Room(); err != nil {
+	if err := n.core.Store.Room(); err != nil {
 		st.Full = err.Error()
 	}
 	st.RSSBytes, _ = proc.RSS(os.Getpid()) // 0 if unknown
-	st.Blocks, st.Bytes = n.store.Stats()
-	st.Running, st.Queued = n.engine.Load(n.group.Context())
+	st.Blocks, st.Bytes = n.core.Store.Stats()
+	st.Running, st.Queued = n.core.Engine.Load(n.core.Group.Context())
 	return st
 }
 
@@ -75,7 +75,7 @@ type Reachability = api.Reachability
 
 // Reachability reports whether other members can dial this node.
 func (n *Node) Reachability() Reachability {
-	r := n.mesh.Reachability()
+	r := n.core.Mesh.Reachability()
 	r.Open = nonNil(r.Open)
 	r.Mapped = nonNil(r.Mapped)
 	r.Observed = nonNil(r.Observed)

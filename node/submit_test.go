@@ -22,7 +22,7 @@ func TestSubmitSkipsUnresponsiveNode(t *testing.T) {
 	nodes := startMesh(t, 5)
 	release := make(chan struct{})
 	t.Cleanup(func() { close(release) })
-	nodes[4].mesh.Host().SetStreamHandler(protocol.CallProtocol, func(s network.Stream) {
+	nodes[4].core.Mesh.Host().SetStreamHandler(protocol.CallProtocol, func(s network.Stream) {
 		<-release
 		_ = s.Reset()
 	})
@@ -35,8 +35,8 @@ func TestSubmitSkipsUnresponsiveNode(t *testing.T) {
 	fetcher.Go(func() {
 		for i := 0; lifetime.Sleep(ctx, 50*time.Millisecond); i++ {
 			from := nodes[i%4]
-			if c, err := from.store.Add(ctx, protocol.CodecRaw, fmt.Append(nil, i)); err == nil {
-				_ = nodes[4].replicas.FetchBlocks(ctx, []protocol.CID{c}, from.ID())
+			if c, err := from.core.Store.Add(ctx, protocol.CodecRaw, fmt.Append(nil, i)); err == nil {
+				_ = nodes[4].core.Replicas.FetchBlocks(ctx, []protocol.CID{c}, from.ID())
 			}
 		}
 	})

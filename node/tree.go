@@ -31,17 +31,17 @@ type Tree struct{ n *Node }
 func (n *Node) Tree() *Tree { return &Tree{n} }
 
 // Leases returns the service through which mounts lock paths and retain the content of open files.
-func (n *Node) Leases() *lease.Service { return n.leases }
+func (n *Node) Leases() *lease.Service { return n.core.Leases }
 
 // Stat describes a path. It fails with fs.ErrNotExist.
 func (t *Tree) Stat(ctx context.Context, name string) (FileInfo, error) {
-	return t.n.files.Stat(ctx, name)
+	return t.n.core.Files.Stat(ctx, name)
 }
 
 // List returns the contents of a directory, sorted by name. It fails with fs.ErrNotExist and
 // ErrNotFolder.
 func (t *Tree) List(ctx context.Context, name string) ([]FileInfo, error) {
-	return t.n.files.List(ctx, name)
+	return t.n.core.Files.List(ctx, name)
 }
 
 // Walk calls each for a path and everything below it: directories before their contents, in name order.
@@ -52,30 +52,30 @@ func (t *Tree) Walk(ctx context.Context, name string, each func(FileInfo) error)
 
 // FindCopies sets Holders, CopiesWanted, Segments and OnlyPortable of the files in all.
 func (t *Tree) FindCopies(ctx context.Context, all []FileInfo) error {
-	return t.n.files.FindCopies(ctx, all)
+	return t.n.core.Files.FindCopies(ctx, all)
 }
 
 // Mkdir creates a directory. With parents, it also creates the missing directories above it, and an
 // existing directory is not an error. It fails with fs.ErrExist, fs.ErrNotExist and ErrNotFolder.
 func (t *Tree) Mkdir(ctx context.Context, name string, mode fs.FileMode, parents bool) error {
-	return t.n.files.Mkdir(ctx, name, mode, parents)
+	return t.n.core.Files.Mkdir(ctx, name, mode, parents)
 }
 
 // Symlink creates a symbolic link. It fails with fs.ErrExist and fs.ErrNotExist.
 func (t *Tree) Symlink(ctx context.Context, target, name string) error {
-	return t.n.files.Symlink(ctx, target, name)
+	return t.n.core.Files.Symlink(ctx, target, name)
 }
 
 // SetAttributes changes the mode and the modification time of a path. A nil argument leaves that
 // attribute unchanged. It fails with fs.ErrNotExist.
 func (t *Tree) SetAttributes(ctx context.Context, name string, mode *fs.FileMode, modTime *time.Time) error {
-	return t.n.files.SetAttributes(ctx, name, mode, modTime)
+	return t.n.core.Files.SetAttributes(ctx, name, mode, modTime)
 }
 
 // Remove removes a file, a link or an empty directory. With all, it also removes a directory's contents.
 // It fails with fs.ErrNotExist and ErrNotEmpty.
 func (t *Tree) Remove(ctx context.Context, name string, all bool) error {
-	return t.n.files.Remove(ctx, name, all)
+	return t.n.core.Files.Remove(ctx, name, all)
 }
 
 // Copy copies a file, a link, or a directory with its contents. The target must not exist, except that
@@ -83,7 +83,7 @@ func (t *Tree) Remove(ctx context.Context, name string, all bool) error {
 // with fs.ErrNotExist, fs.ErrExist and ErrIsFolder, and with ErrNotFound if no live node has the
 // content of a file.
 func (t *Tree) Copy(ctx context.Context, from, to string) error {
-	return t.n.files.Copy(ctx, from, to, meshfs.CopyOptions{})
+	return t.n.core.Files.Copy(ctx, from, to, meshfs.CopyOptions{})
 }
 
 // Rename is like Copy, but removes each source name once its copy exists. A concurrent reader may
@@ -91,13 +91,13 @@ func (t *Tree) Copy(ctx context.Context, from, to string) error {
 // moves of one file, one fails and leaves nothing behind; two moves of one directory divide its files
 // between their targets.
 func (t *Tree) Rename(ctx context.Context, from, to string) error {
-	return t.n.files.Copy(ctx, from, to, meshfs.CopyOptions{Move: true})
+	return t.n.core.Files.Copy(ctx, from, to, meshfs.CopyOptions{Move: true})
 }
 
 // CopyNew is like Copy, or with move like Rename, but fails with fs.ErrExist instead of replacing a
 // file, even one that is created concurrently.
 func (t *Tree) CopyNew(ctx context.Context, from, to string, move bool) error {
-	return t.n.files.Copy(ctx, from, to, meshfs.CopyOptions{Move: move, NoReplace: true})
+	return t.n.core.Files.Copy(ctx, from, to, meshfs.CopyOptions{Move: move, NoReplace: true})
 }
 
 // Open opens a file for reading. Content is fetched as it is read. Apart from ReadAt, the file is
@@ -107,7 +107,7 @@ func (t *Tree) Open(ctx context.Context, name string) (*storage.File, FileInfo, 
 	if err != nil {
 		return nil, info, err
 	}
-	f, err := t.n.files.Open(ctx, info)
+	f, err := t.n.core.Files.Open(ctx, info)
 	if err != nil {
 		err = &fs.PathError{Op: "open", Path: info.Path, Err: err}
 	}
@@ -117,7 +117,7 @@ func (t *Tree) Open(ctx context.Context, name string) (*storage.File, FileInfo, 
 // Read writes a range of the content that info describes to w. The range is cut off at the end of
 // the file; a negative length means the rest of it.
 func (t *Tree) Read(ctx context.Context, info FileInfo, offset, length int64, w io.Writer) error {
-	return t.n.files.Read(ctx, info, offset, length, w)
+	return t.n.core.Files.Read(ctx, info, offset, length, w)
 }
 
 // Write stores the data from r as the file info.Path, with the mode, time and number of copies in
@@ -126,27 +126,27 @@ func (t *Tree) Read(ctx context.Context, info FileInfo, offset, length int64, w 
 // becomes a conflict file. Write returns the version that it wrote once the content is replicated.
 // It fails with ErrIsFolder, ErrChanged, fs.ErrExist and fs.ErrNotExist.
 func (t *Tree) Write(ctx context.Context, info FileInfo, r io.Reader) (FileInfo, error) {
-	return t.n.files.Write(ctx, info, r, true)
+	return t.n.core.Files.Write(ctx, info, r, true)
 }
 
 // WriteHere is like Write, but returns once the content is on this node's disk. Every node can read
 // the file at that point. Copied waits for the other copies.
 func (t *Tree) WriteHere(ctx context.Context, info FileInfo, r io.Reader) (FileInfo, error) {
-	return t.n.files.Write(ctx, info, r, false)
+	return t.n.core.Files.Write(ctx, info, r, false)
 }
 
 // Copied waits until content that WriteHere stored on this node has its copies, as far as other
 // nodes have room. For any other content it returns at once.
 func (t *Tree) Copied(ctx context.Context, root protocol.CID) error {
-	done := t.n.pending.Done(root)
+	done := t.n.core.Pending.Done(root)
 	if done == nil {
 		return nil
 	}
 	select {
 	case <-done:
 		return nil
-	case <-t.n.group.Context().Done():
-		return t.n.group.Err()
+	case <-t.n.core.Group.Context().Done():
+		return t.n.core.Group.Err()
 	case <-ctx.Done():
 		return ctx.Err()
 	}
@@ -154,13 +154,13 @@ func (t *Tree) Copied(ctx context.Context, root protocol.CID) error {
 
 // Link is like Write for content that some live node already has, named by info.CID. It also fails
 // with ErrNotFound.
-func (t *Tree) Link(ctx context.Context, info FileInfo) error { return t.n.files.Link(ctx, info) }
+func (t *Tree) Link(ctx context.Context, info FileInfo) error { return t.n.core.Files.Link(ctx, info) }
 
 // Put copies a local file or directory to a path that must not exist. With o.Force it replaces files
 // and merges directories, and skips files that are already stored, so it resumes an interrupted Put.
 // Symbolic links inside a directory are stored as links. Put fails as Link does, and with ErrInput.
 func (t *Tree) Put(ctx context.Context, local, name string, o PutOptions, progress Progress) (Transferred, error) {
-	return t.n.files.Put(ctx, local, name, o, progress)
+	return t.n.core.Files.Put(ctx, local, name, o, progress)
 }
 
 // Get copies a file, a link or a directory to a local path that must not exist. With force it replaces
@@ -168,7 +168,7 @@ func (t *Tree) Put(ctx context.Context, local, name string, o PutOptions, progre
 // interrupted Get. It fails with fs.ErrNotExist and fs.ErrExist. If no live node has the content of
 // some files, it copies the others and then fails with ErrNotFound.
 func (t *Tree) Get(ctx context.Context, name, local string, force bool, progress Progress) (Transferred, error) {
-	return t.n.files.Get(ctx, name, local, force, progress)
+	return t.n.core.Files.Get(ctx, name, local, force, progress)
 }
 
 // Lister describes paths, as a Tree does.

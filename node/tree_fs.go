@@ -70,7 +70,7 @@ func (f *TreeFS) Open(name string) (fs.File, error) {
 		return f.openDir(name, info), nil
 	}
 	ctx, cancel := context.WithCancel(f.ctx)
-	file, err := f.tree.n.files.Open(ctx, info)
+	file, err := f.tree.n.core.Files.Open(ctx, info)
 	if err != nil {
 		cancel()
 		return nil, fsError("open", name, err)
@@ -182,7 +182,7 @@ func (f *TreeFS) openDir(name string, info FileInfo) fs.ReadDirFile {
 // must do one or the other. Create fails with ErrIsFolder and fs.ErrNotExist. To set the mode, the
 // time or the number of copies, use Write.
 func (t *Tree) Create(ctx context.Context, name string) (io.WriteCloser, error) {
-	clean, err := t.n.files.CheckCreate(ctx, name)
+	clean, err := t.n.core.Files.CheckCreate(ctx, name)
 	if err != nil {
 		return nil, err
 	}

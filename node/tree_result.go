@@ -24,7 +24,7 @@ func (t *Tree) NameResult(ctx context.Context, job protocol.CID, name string, pa
 	if err != nil {
 		return false, err
 	}
-	s, err := t.n.jobs.Finished(ctx, job)
+	s, err := t.n.core.Jobs.Finished(ctx, job)
 	if err != nil {
 		return false, err
 	}
@@ -35,11 +35,11 @@ func (t *Tree) NameResult(ctx context.Context, job protocol.CID, name string, pa
 			return false, err
 		}
 		if s.Parts > 1 {
-			return provisional, t.n.files.LinkResult(ctx, resultFile(clean, s.Root, size))
+			return provisional, t.n.core.Files.LinkResult(ctx, resultFile(clean, s.Root, size))
 		}
 		return provisional, t.Link(ctx, resultFile(clean, s.Root, size))
 	}
-	all, _, err := t.n.jobs.PartsOf(ctx, s)
+	all, _, err := t.n.core.Jobs.PartsOf(ctx, s)
 	if err != nil {
 		return false, err
 	}

@@ -18,12 +18,18 @@ const (
 
 // Traits are the rules that differ between the kinds of jobs.
 type Traits struct {
+	// Commands means that the tasks run a user's shell commands, which may have side effects.
+	Commands bool
 	// Scripts means that a run may take days. It has a checkpoint and a log of its standard output, is bound
 	// to a node only when it can start there, and outlasts a brief silence of that node.
 	Scripts bool
 	// Standing means that the job is meant to run until it is canceled. Its user changes it by submitting
 	// another version under the same name.
 	Standing bool
+	// Replicas means that the tasks have no results. They serve a port, and are restarted whenever they end.
+	Replicas bool
+	// Repeats means that the clock starts the tasks, as runs of one script.
+	Repeats bool
 	// Hedged means that a slow run may get a backup run, if the job's policy allows that.
 	Hedged bool
 	// Merges means that a failed command is part of its task's result; see Manifest.Merges.
@@ -35,6 +41,9 @@ type Traits struct {
 	// Options are the ones that a submitter may set.
 	Options Options
 }
+
+// FiniteScripts reports whether the job is a script or an array of them, which ends by itself.
+func (t Traits) FiniteScripts() bool { return t.Scripts && !t.Standing }
 
 // Timeouts determine how soon a coordinator offers a task that a silent node may still be running.
 type Timeouts struct {
@@ -93,10 +102,19 @@ const (
 
 var traits = [...]Traits{
 	KindDataflow: {Hedged: true, Timeouts: taskTimeouts, Retention: KeepNone, Options: taskOptions},
-	KindCommands: {Hedged: true, Merges: true, Timeouts: taskTimeouts, Retention: KeepNone, Options: taskOptions},
-	KindScript:   {Scripts: true, Hedged: true, Merges: true, Timeouts: scriptTimeouts, Retention: KeepFinished, Options: scriptOptions},
-	KindService:  {Scripts: true, Standing: true, Timeouts: replicaTimeouts, Retention: KeepFinished, Options: OptionAccess},
-	KindSchedule: {Scripts: true, Standing: true, Merges: true, Timeouts: scriptTimeouts, Retention: KeepLatest, Options: scriptOptions},
+	KindCommands: {Commands: true, Hedged: true, Merges: true, Timeouts: taskTimeouts, Retention: KeepNone, Options: taskOptions},
+	KindScript: {
+		Commands: true, Scripts: true, Hedged: true, Merges: true,
+		Timeouts: scriptTimeouts, Retention: KeepFinished, Options: scriptOptions,
+	},
+	KindService: {
+		Commands: true, Scripts: true, Standing: true, Replicas: true,
+		Timeouts: replicaTimeouts, Retention: KeepFinished, Options: OptionAccess,
+	},
+	KindSchedule: {
+		Commands: true, Scripts: true, Standing: true, Repeats: true, Merges: true,
+		Timeouts: scriptTimeouts, Retention: KeepLatest, Options: scriptOptions,
+	},
 }
 
 // Traits returns the rules for jobs of kind k, which must be one of the constants.

@@ -136,7 +136,7 @@ func (cl *cluster) barsStart(stage int) bool {
 	if !cl.onHold() || len(m.Stages[stage].Steps) == 0 || m.Policy.Once {
 		return false
 	}
-	return m.Kind() != protocol.KindDataflow || m.Items > 0
+	return m.Traits().Commands || m.Items > 0
 }
 
 // capable returns the live nodes that can run a stage's tasks now.

@@ -39,7 +39,7 @@ type wait struct {
 
 // chooseController gives the coordinator the controller and the placer for its job.
 func (s *Steward) chooseController() {
-	if s.plan.Manifest.Kind() == protocol.KindService {
+	if s.plan.traits.Replicas {
 		s.service = newSupervisor(s)
 		s.controller = s.service
 		s.placer = s.service.spreader
@@ -52,7 +52,7 @@ func (s *Steward) chooseController() {
 		auction: s.auction, speculator: s.speculator, judge: s.judge, placer: s.placer,
 	}
 	switch m := s.plan.Manifest; {
-	case m.Kind() == protocol.KindSchedule:
+	case s.plan.traits.Repeats:
 		s.controller = &schedule{batch: all}
 	case !m.Schedule.IsZero():
 		s.controller = &delayedBatch{batch: all}

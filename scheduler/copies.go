@@ -82,7 +82,7 @@ func turnOf(k protocol.Key, size int64) int {
 // Repeatable reports whether it costs only time to run a job's tasks again. Their receipts then need not wait
 // for the copies of their results.
 func Repeatable(m *protocol.Manifest) bool {
-	return m.Kind() == protocol.KindDataflow && m.Items == 0 && !m.Policy.Once
+	return !m.Traits().Commands && m.Items == 0 && !m.Policy.Once
 }
 
 // Targets returns, in order, the nodes that self should ask to store copies.

@@ -19,7 +19,7 @@ func (s *Steward) refund(now time.Time) []Effect {
 		return nil
 	}
 	r.mayOweRefunds = false
-	hasRefunds := m.Kind() == protocol.KindScript && m.CountsAttempts() && m.Ranks.Nodes == 0
+	hasRefunds := m.Traits().FiniteScripts() && m.CountsAttempts() && m.Ranks.Nodes == 0
 	if !hasRefunds || s.plan.Ended() != nil || !s.mayReopen(now) {
 		return nil
 	}

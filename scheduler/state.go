@@ -47,7 +47,7 @@ func (p *Plan) State() protocol.JobState {
 	if st.Errands {
 		st.CommandsDone = p.done[DataStage(m)]
 	}
-	if m.Kind() == protocol.KindService {
+	if m.Traits().Replicas {
 		st.Lapses = m.RunUntil
 	}
 	if m.Retry != nil {

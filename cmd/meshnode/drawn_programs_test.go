@@ -14,6 +14,7 @@ import (
 
 	"github.com/meshnode/meshnode/internal/base/lifetime"
 	execcommand "github.com/meshnode/meshnode/internal/exec/command"
+	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 	"github.com/meshnode/meshnode/internal/sys/filetree"
 	"github.com/meshnode/meshnode/internal/testkit/drawn/model"
 	"github.com/meshnode/meshnode/internal/testkit/drawn/program"
@@ -62,7 +63,7 @@ var scriptCall = regexp.MustCompile(`([\w-]+\.sh)(?: (\d+))?`)
 func (s *simulatedPrograms) runShell(ctx context.Context, i int, text string, stdout io.Writer) (status int) {
 	process := execcommand.SimulatedProcessOf(ctx)
 	getenv := func(name string) string {
-		value, _ := execcommand.LookupEnv(process.Env, name)
+		value, _ := shellcmd.LookupEnv(process.Env, name)
 		return value
 	}
 	call := scriptCall.FindStringSubmatch(text)

@@ -36,7 +36,7 @@ meshnode job result nightly --task 12 --files out`,
 			if err != nil {
 				return err
 			}
-			if st.Kind() == protocol.KindSchedule {
+			if st.Kind().Traits().Repeats {
 				return listScheduledRuns(x, st)
 			}
 			runs, err := x.node.Runs(x.ctx, job)

@@ -167,7 +167,7 @@ func takeoverText(x *invocation, orphans []api.OrphanedJob) (text string) {
 
 	open, _ := x.node.FindJobs(x.ctx, api.JobQuery{States: []string{jobquery.Open}}) // only advice depends on it
 	for _, st := range open.Jobs {
-		if goesOn[st.Job] && st.Kind() == protocol.KindService {
+		if goesOn[st.Job] && st.Kind().Traits().Replicas {
 			name := render.ShortID(st.Submitter) + "/" + st.Name
 			text += fmt.Sprintf("to take over its service %q, run: %s submit --update --name %s FLAGS SCRIPT\n",
 				st.Name, x.Command(), render.ShellQuote(name))

@@ -10,6 +10,7 @@ import (
 	"github.com/ipfs/go-cid"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/data/content"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage"
 )
@@ -23,13 +24,6 @@ const (
 	maxFetched = MaxBlocks
 )
 
-// Sink stores fetched blocks.
-type Sink interface {
-	// Get returns a block that is already available. Any error means that it must be fetched.
-	Get(ctx context.Context, c protocol.CID) ([]byte, error)
-	storage.Putter
-}
-
 // Fetched is the progress of a fetch.
 type Fetched struct {
 	Blocks int   // of the DAG
@@ -39,7 +33,7 @@ type Fetched struct {
 // Fetch downloads the DAG under root from the connected peers into a sink, verifying every block
 // against its CID. It waits at most wait, or DefaultWait, for each block. It may return api.ErrNoIPFSPeer,
 // api.ErrNotOnIPFS or api.ErrForeign.
-func (h *Host) Fetch(ctx context.Context, root protocol.CID, into Sink, wait time.Duration, report func(Fetched)) error {
+func (h *Host) Fetch(ctx context.Context, root protocol.CID, into content.Sink, wait time.Duration, report func(Fetched)) error {
 	if len(h.Peers()) == 0 {
 		return fmt.Errorf("fetching %s: %w", root, api.ErrNoIPFSPeer)
 	}
@@ -62,7 +56,7 @@ func (h *Host) Fetch(ctx context.Context, root protocol.CID, into Sink, wait tim
 // fetch is the state of one call to Fetch.
 type fetch struct {
 	from   exchange.Fetcher
-	into   Sink
+	into   content.Sink
 	wait   time.Duration
 	report func(Fetched)
 	done   Fetched

@@ -65,12 +65,13 @@ type CollectorConfig struct {
 	Named func(context.Context) ([]protocol.CID, error)
 	// NamedSpread returns the spread content that the shared tree needs, as far as this node knows.
 	NamedSpread func(context.Context) ([]protocol.CID, error)
-	// Envs may be nil.
-	Envs Envs
 }
 
 // Collector removes the blocks that no pin, file, job, lease or reader keeps.
 type Collector struct {
+	// Envs is nil unless a feature sets it before the node starts.
+	Envs Envs
+
 	cfg    CollectorConfig
 	full   chan struct{}
 	legacy sync.Mutex // serializes ProtectLegacy
@@ -190,10 +191,10 @@ func (c *Collector) collect(ctx context.Context, o storage.CollectOptions, job p
 }
 
 func (c *Collector) envRoots() []protocol.CID {
-	if c.cfg.Envs == nil {
+	if c.Envs == nil {
 		return nil
 	}
-	return c.cfg.Envs.Roots()
+	return c.Envs.Roots()
 }
 
 // release ends the pins and leases that are no longer needed.

@@ -43,7 +43,7 @@ func (c *Collector) Evict(ctx context.Context) (freed bool) {
 // yieldEnvs removes unused environments while they take more of the store than is free. It reports whether another
 // collection is worthwhile.
 func (c *Collector) yieldEnvs() bool {
-	return c.cfg.Envs != nil && c.cfg.Envs.Yield(c.cfg.Store.FreeDisk())
+	return c.Envs != nil && c.Envs.Yield(c.cfg.Store.FreeDisk())
 }
 
 // eviction is the outcome of a collection that a lack of space has caused.

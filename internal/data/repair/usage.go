@@ -97,8 +97,8 @@ func (c *Collector) localUsage(ctx context.Context) (api.StoreUsage, error) {
 	}
 	u.StoredEnvs = m.Owned[len(order)+1]
 	u.Caches += u.StoredEnvs
-	if c.cfg.Envs != nil {
-		u.Envs, _ = c.cfg.Envs.Size() // an unreadable cache must not hide the store's figures
+	if c.Envs != nil {
+		u.Envs, _ = c.Envs.Size() // an unreadable cache must not hide the store's figures
 	}
 	for i, id := range jobs {
 		if size := m.Owned[firstJob+i]; size > 0 {

@@ -42,6 +42,8 @@ type Task struct {
 	Dir    string // directory for unlinked scratch files; empty for the system default
 	// Report receives what a successful operation has learned about its input; see Warnings. It may be nil.
 	Report func(Finding)
+	// Parquet serves ParquetOp. It may be nil.
+	Parquet ParquetReader
 }
 
 // step is an operation with its arguments. Front ends encode the exported steps as JSON. Memoization

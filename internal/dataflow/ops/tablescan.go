@@ -6,13 +6,18 @@ import (
 	"slices"
 	"unicode/utf8"
 
-	"github.com/meshnode/meshnode/internal/dataflow/parquetfile"
 	"github.com/meshnode/meshnode/internal/dataflow/table"
 )
 
 // ParquetOp is the operation that reads Parquet files. A stage that begins with it needs splits
 // that consist of whole row groups.
 const ParquetOp = "table-parquet"
+
+// A ParquetReader calls each with some columns of the rows in the row groups that begin in a part of a file.
+type ParquetReader func(f File, columns []string, each func(line []byte) error) error
+
+// ErrNoParquet is the error of ParquetOp without a ParquetReader.
+var ErrNoParquet = errors.New("this node's program cannot read Parquet")
 
 // Scan holds the arguments that the operations which read files into rows share.
 type Scan struct {
@@ -42,36 +47,19 @@ func (p *ParquetScan) run(t Task, out *output, _ io.Writer) error {
 	if t.Files == nil {
 		return errors.New("the operation must be the first step of a stage that reads inputs")
 	}
-	for _, f := range t.Files {
-		if err := p.scan(f, out); err != nil {
-			return f.name(err)
-		}
+	if t.Parquet == nil {
+		return ErrNoParquet
 	}
-	return nil
-}
 
-// scan reads the row groups that begin in a part of a file.
-func (p *ParquetScan) scan(f File, out *output) error {
-	file, err := parquetfile.Open(f.Name, f.Raw, f.Size)
-	if err != nil {
-		return err
-	}
-	rows, err := file.Select(p.Columns)
-	if err != nil {
-		return err
-	}
-	for _, g := range file.RowGroups() {
-		if g.Offset < f.Offset || g.Offset >= f.Offset+f.Length {
-			continue
-		}
-		err := rows.Scan(g, f.Range, func(line []byte) error {
-			if keep, err := p.Keep(line); !keep {
-				return err
-			}
-			return out.line(line)
-		})
-		if err != nil {
+	keep := func(line []byte) error {
+		if keep, err := p.Keep(line); !keep {
 			return err
+		}
+		return out.line(line)
+	}
+	for _, f := range t.Files {
+		if err := t.Parquet(f, p.Columns, keep); err != nil {
+			return f.name(err)
 		}
 	}
 	return nil

@@ -160,7 +160,7 @@ func TestSessionHasWhatItsTaskHas(t *testing.T) {
 	const describe = `pwd; echo $HOME $LAUNCHED $OWN; cat $READABLE; cat $SECRET 2>/dev/null || echo closed
 		cd /proc/self; readlink ns/mnt ns/net ns/pid ns/user; grep -E '^(Cap|NoNewPrivs|Seccomp)' status`
 	confinedOrNot(t, func(t *testing.T, c *confinedPool) {
-		launcher := subprocess.File{Name: Launcher, Path: filepath.Join(t.TempDir(), "launcher")}
+		launcher := subprocess.File{Name: shellcmd.Launcher, Path: filepath.Join(t.TempDir(), "launcher")}
 		must(0, os.WriteFile(launcher.Path, []byte(`LAUNCHED=launched exec "$@"`), 0o600))
 		e := shellcmd.Command{Command: "(" + describe + ") >task; echo $$ >pid; " + idle, Dir: "sub", Env: []string{"OWN=own"}}
 		in := c.enter(t, e, attach.Config{}, launcher)

@@ -254,11 +254,11 @@ func (h *handler) runShell(t *task, e *shellcmd.Command, dir string, in io.Reade
 	status, _ := state.Sys().(syscall.WaitStatus)
 	switch {
 	case c.killed.Kind == protocol.FailTime:
-		markKilled(end, syscall.SIGTERM, c.killed.Text)
+		end.MarkKilled(syscall.SIGTERM, c.killed.Text)
 	case c.killed.Kind != "":
-		markKilled(end, syscall.SIGKILL, c.killed.Text)
+		end.MarkKilled(syscall.SIGKILL, c.killed.Text)
 	case lifetime.IsClosed(full): // even if it exited before it could be killed
-		markKilled(end, syscall.SIGKILL, "it printed more than its limit of "+resource.FormatBytes(e.Limit))
+		end.MarkKilled(syscall.SIGKILL, "it printed more than its limit of "+resource.FormatBytes(e.Limit))
 	case status.Signaled() && c.direct && !t.Stopped():
 		end.Exit = signalStatus + int(status.Signal())
 		fmt.Fprint(c.outputs[1], signalMessage(status))
@@ -273,11 +273,4 @@ func (h *handler) runShell(t *task, e *shellcmd.Command, dir string, in io.Reade
 		Retire:     !clean,
 		OverMemory: c.killed.Kind == protocol.FailMemory,
 	}, c.terminated
-}
-
-// markKilled records that a command was killed because it exceeded a limit.
-func markKilled(end *shellcmd.Outcome, signal syscall.Signal, reason string) {
-	end.Exit = -1
-	end.Signal = int(signal)
-	end.Reason = reason
 }

@@ -10,6 +10,8 @@ import (
 	"syscall"
 
 	"mvdan.cc/sh/v3/syntax"
+
+	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 )
 
 // Starting sh costs as much as starting a short program. Like make, a child therefore starts a
@@ -45,7 +47,7 @@ func findProgram(name string, env []string) string {
 	if strings.Contains(name, "/") {
 		return name
 	}
-	path, _ := LookupEnv(env, "PATH")
+	path, _ := shellcmd.LookupEnv(env, "PATH")
 	for dir := range strings.SplitSeq(path, ":") {
 		if !filepath.IsAbs(dir) {
 			return ""

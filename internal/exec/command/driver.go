@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/meshnode/meshnode/internal/exec/gpu"
+	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 )
 
 // Where a command with GPUs finds the node's driver inside its image.
@@ -34,7 +35,7 @@ func (s *Setup) resolveDriver() {
 // withDriver adds the directories of the GPU driver to the search paths of an environment.
 func (s *Setup) withDriver(env []string) []string {
 	extend := func(name, dir string) {
-		if dirs, _ := LookupEnv(env, name); dirs != "" {
+		if dirs, _ := shellcmd.LookupEnv(env, name); dirs != "" {
 			dir = dirs + ":" + dir
 		}
 		env = append(slices.Clip(env), name+"="+dir)

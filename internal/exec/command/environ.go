@@ -37,13 +37,13 @@ func commandEnv(t *task) []string {
 	env := []string{"PATH=" + path, "HOME=" + t.Dir, "LANG=C.UTF-8"}
 	// These libraries would otherwise start a thread per core in every task.
 	// A default for any of them would override the user's OMP_NUM_THREADS.
-	if _, set := LookupEnv(t.Env, "OMP_NUM_THREADS"); !set {
+	if _, set := shellcmd.LookupEnv(t.Env, "OMP_NUM_THREADS"); !set {
 		for _, name := range threadVars {
 			env = append(env, name+"="+strconv.Itoa(max(1, t.Slots)))
 		}
 	}
 	env = slices.Concat(env, t.Network.Env, t.Env)
-	if _, set := LookupEnv(t.Env, "HOME"); set {
+	if _, set := shellcmd.LookupEnv(t.Env, "HOME"); set {
 		env = append(env, subprocess.DirVar+"="+t.Dir)
 	}
 	if t.network.Local != 0 {
@@ -53,16 +53,6 @@ func commandEnv(t *task) []string {
 		env = append(env, shellcmd.CheckpointVar+"="+filepath.Join(t.Dir, shellcmd.CheckpointPath))
 	}
 	return env
-}
-
-// LookupEnv returns the value that a list of NAME=VALUE entries gives a variable. The last one wins.
-func LookupEnv(env []string, name string) (value string, ok bool) {
-	for _, e := range slices.Backward(env) {
-		if key, value, _ := strings.Cut(e, "="); key == name {
-			return value, true
-		}
-	}
-	return "", false
 }
 
 // dottedVariable matches a variable such as discovery.type, which some versions of sh drop from the environment.

@@ -41,7 +41,7 @@ func (s *Setup) resolveImage() {
 
 // searchPath returns the image's PATH.
 func (i *Image) searchPath() string {
-	search, _ := LookupEnv(i.Env, "PATH")
+	search, _ := shellcmd.LookupEnv(i.Env, "PATH")
 	return cmp.Or(search, defaultImagePath)
 }
 
@@ -53,7 +53,7 @@ func (t *task) addImageEnv() {
 	}
 	defaults := slices.DeleteFunc(slices.Clone(t.Image.Env), func(variable string) bool {
 		name, _, isValid := strings.Cut(variable, "=")
-		_, isNetworks := LookupEnv(t.Network.Env, name)
+		_, isNetworks := shellcmd.LookupEnv(t.Network.Env, name)
 		isNodes := isNetworks || strings.HasPrefix(name, "MESHNODE_")
 		return !isValid || isNodes || name == "PATH"
 	})
@@ -68,7 +68,7 @@ func (t *task) rootOf(e *shellcmd.Command) *rootfs.Root {
 	}
 	r := &rootfs.Root{Image: t.Image.Root, Home: cmp.Or(t.home(), t.Dir), Files: map[string]string{}}
 	r.ReportsHome = t.imageHome.isUsed()
-	if _, set := LookupEnv(t.Env, "HOME"); set && t.home() != "" || r.ReportsHome {
+	if _, set := shellcmd.LookupEnv(t.Env, "HOME"); set && t.home() != "" || r.ReportsHome {
 		r.Dirs = append(r.Dirs, t.home())
 	}
 	if t.entryDir != "" {
@@ -84,11 +84,11 @@ func (t *task) rootOf(e *shellcmd.Command) *rootfs.Root {
 	if t.Sandbox.Confines() { // its policy has the node's paths
 		return r
 	}
-	if program, _ := LookupEnv(t.Env, ProgramVar); filepath.IsAbs(program) {
+	if program, _ := shellcmd.LookupEnv(t.Env, ProgramVar); filepath.IsAbs(program) {
 		r.Files[program] = program
 	}
-	nodeDir, _ := LookupEnv(t.Env, "MESHNODE_DIR")
-	forwardDir, _ := LookupEnv(t.Env, ForwardVar)
+	nodeDir, _ := shellcmd.LookupEnv(t.Env, "MESHNODE_DIR")
+	forwardDir, _ := shellcmd.LookupEnv(t.Env, ForwardVar)
 	for _, shared := range []string{e.Dir, nodeDir, forwardDir, t.Rank.Path} {
 		if filepath.IsAbs(shared) {
 			r.Shared = append(r.Shared, filepath.Clean(shared))

@@ -50,7 +50,7 @@ func (t *task) entryDirOf(e *shellcmd.Command) string {
 
 // hasFiles reports whether a command gets or returns any files of its job.
 func (t *task) hasFiles(e *shellcmd.Command) bool {
-	isInput := func(f subprocess.File) bool { return f.Name != Launcher }
+	isInput := func(f subprocess.File) bool { return f.Name != shellcmd.Launcher }
 	if len(e.Files) > 0 || len(e.Returns) > 0 || slices.ContainsFunc(t.Files.Shipped, isInput) {
 		return true
 	}

@@ -24,7 +24,7 @@ func (h imageHome) isUsed() bool { return h.path != "" && !h.covered }
 
 // imageHomeOf returns the home that the task's image offers to a command.
 func (t *task) imageHomeOf(e *shellcmd.Command) imageHome {
-	if _, set := LookupEnv(t.Env, "HOME"); set || t.Image == nil {
+	if _, set := shellcmd.LookupEnv(t.Env, "HOME"); set || t.Image == nil {
 		return imageHome{}
 	}
 	home := overlay.HomeOf(t.Image.Root, t.Image.User)

@@ -14,6 +14,7 @@ import (
 	"syscall"
 
 	"github.com/meshnode/meshnode/internal/exec/sandbox/pathset"
+	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 )
 
 // A shell's statuses for a program that it cannot start.
@@ -126,7 +127,7 @@ func plainWords(text string) []string {
 // command returns a process that runs a program of the image, or of the driver.
 func (i *Image) command(args []string, dir string, env []string) *exec.Cmd {
 	cmd := &exec.Cmd{Args: args, Dir: dir, Env: slices.Clip(env), SysProcAttr: dieWithThread()}
-	search, _ := LookupEnv(env, "PATH")
+	search, _ := shellcmd.LookupEnv(env, "PATH")
 	switch {
 	case len(args) == 0 || args[0] == "":
 		cmd.Err = i.lacks("entry point; name a command to run")

@@ -10,13 +10,9 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
 )
-
-// Launcher is the name of a job's file that starts each of its commands. It is a script for sh,
-// which prepares an environment and then executes its arguments. The command's own text, which
-// users see in logs and reports, stays as it is.
-const Launcher = ".meshnode-launcher"
 
 // ProgramVar tells a launcher where the node's meshnode command is, which need not be in PATH.
 const ProgramVar = "MESHNODE_PROGRAM"
@@ -35,7 +31,7 @@ var OwnProgram = sync.OnceValue(func() string {
 })
 
 func hasLauncher(t *task) bool {
-	return slices.ContainsFunc(t.Files.Shipped, func(f subprocess.File) bool { return f.Name == Launcher })
+	return slices.ContainsFunc(t.Files.Shipped, func(f subprocess.File) bool { return f.Name == shellcmd.Launcher })
 }
 
 // withLauncher returns the arguments that run a program in the environment of a task.
@@ -43,7 +39,7 @@ func withLauncher(t *task, args []string) []string {
 	if !hasLauncher(t) {
 		return args
 	}
-	return append([]string{"sh", filepath.Join(t.Dir, Launcher)}, args...)
+	return append([]string{"sh", filepath.Join(t.Dir, shellcmd.Launcher)}, args...)
 }
 
 // shellCommand returns the shell that runs a command of a task.

@@ -4,7 +4,6 @@ import (
 	"path"
 	"path/filepath"
 	"slices"
-	"strings"
 
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 )
@@ -26,23 +25,7 @@ func (o *origins) describe(f shellcmd.File, name string) shellcmd.File {
 	}
 	f.New = added
 	f.Was = was
-	return withPlace(o.command, o.dir.WithTrueTime(name, f), name)
-}
-
-// withPlace adds to a returned file where the command has seen the entry of that name.
-func withPlace(e *shellcmd.Command, f shellcmd.File, name string) shellcmd.File {
-	f.Placed = len(e.Places) > 0
-	isNamedFromWorkDir := len(e.ReturnAs) > 0 || !e.Nested()
-	if isNamedFromWorkDir && isWithin(name, e.WorkDir()) {
-		return f
-	}
-	for _, p := range e.Places {
-		if path.IsAbs(p.Path) && isWithin(name, p.Name) {
-			f.Outside = strings.ToValidUTF8(p.Path+name[len(p.Name):], "?")
-			break
-		}
-	}
-	return f
+	return o.command.WithPlace(o.dir.WithTrueTime(name, f), name)
 }
 
 // inherited counts the elements of a name from the outermost directory on that an earlier job has returned. The
@@ -55,8 +38,6 @@ func (o *origins) inherited(name string) (count int) {
 	}
 	return count
 }
-
-func isWithin(name, dir string) bool { return dir == "." || strings.HasPrefix(name+"/", dir+"/") }
 
 // isPlace reports whether a name is that of a directory which appears at the caller's path.
 func (o *origins) isPlace(name string) bool {
@@ -81,7 +62,7 @@ func (o *origins) relative(link, target string) string {
 	}
 	clean := path.Clean(target)
 	for _, p := range append(slices.Clip(o.command.Places), shellcmd.Place{Name: ".", Path: o.dir.Path()}) {
-		if isWithin(clean, p.Path) {
+		if shellcmd.IsWithin(clean, p.Path) {
 			rel, _ := filepath.Rel(path.Dir(link), path.Join(p.Name, clean[len(p.Path):])) // both are relative
 			return rel
 		}

@@ -28,7 +28,7 @@ func (t *task) layoutOf(e *shellcmd.Command) (l rootfs.Layout) {
 	l.Staging = t.Dir + stagingSuffix
 	l.Home = t.home()
 	l.Needed = []string{t.Dir, l.Staging}
-	if nodeDir, set := LookupEnv(t.Env, "MESHNODE_DIR"); set {
+	if nodeDir, set := shellcmd.LookupEnv(t.Env, "MESHNODE_DIR"); set {
 		l.Needed = append(l.Needed, nodeDir)
 	}
 	if t.Rank.Path != "" {
@@ -81,7 +81,7 @@ func (t *task) startsInPlace(e *shellcmd.Command) bool {
 
 // home returns the home directory of a task's commands, or "" if they have none but their directory.
 func (t *task) home() string {
-	home, set := LookupEnv(t.Env, "HOME")
+	home, set := shellcmd.LookupEnv(t.Env, "HOME")
 	switch {
 	case t.imageHome.isUsed():
 		return t.imageHome.path

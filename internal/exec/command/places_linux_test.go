@@ -153,7 +153,7 @@ func TestSandboxPlacesLetPlainScriptsRename(t *testing.T) {
 func TestCheckpointIsInThePlaceOfItsDirectory(t *testing.T) {
 	script := &task{Task: &subprocess.Task{}, Setup: &Setup{Script: &Script{}}}
 	l := script.layoutOf(&shellcmd.Command{Places: []shellcmd.Place{{Name: ".", Path: "/proj"}}})
-	if got, _ := LookupEnv(l.Env, shellcmd.CheckpointVar); got != "/proj/"+shellcmd.CheckpointPath {
+	if got, _ := shellcmd.LookupEnv(l.Env, shellcmd.CheckpointVar); got != "/proj/"+shellcmd.CheckpointPath {
 		t.Errorf("the checkpoint is %q", got)
 	}
 }

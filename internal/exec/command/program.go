@@ -122,6 +122,10 @@ type Batch struct {
 	Leftovers Leftovers
 }
 
+// LingerEach is Setup.Linger for the commands of "meshnode each", where exceeding it is not a failure. A command may
+// leave a server running, as under GNU parallel, which does not wait at all.
+const LingerEach = 2 * time.Second
+
 // Leftovers asks to keep the files that a command of a batch wrote and did not return.
 type Leftovers struct {
 	Path  string // gets a report with them, if there are any; "" keeps nothing

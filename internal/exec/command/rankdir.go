@@ -1,6 +1,10 @@
 package command
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/meshnode/meshnode/internal/exec/shellcmd"
+)
 
 // RankDir is what a node provides to one rank of a script. The zero value provides nothing. Its paths are absolute.
 type RankDir struct {
@@ -14,6 +18,6 @@ func (d RankDir) withBin(env []string) []string {
 	if d.Bin == "" {
 		return env
 	}
-	path, _ := LookupEnv(env, "PATH")
+	path, _ := shellcmd.LookupEnv(env, "PATH")
 	return append(slices.Clip(env), "PATH="+d.Bin+":"+path)
 }

@@ -21,9 +21,6 @@ const maxMissing = 16
 // returnTime is how long a script that is stopped may take to return its files.
 const returnTime = time.Hour
 
-// stoppedReason is the shellcmd.Outcome.Reason of a script that its job no longer needs.
-const stoppedReason = "it was stopped before it had finished"
-
 // endCommand handles what a command has left below root, however it has ended. The parent discards the report
 // of a command that it has stopped, unless that is a script which will not run again.
 func (h *handler) endCommand(t *task, e *shellcmd.Command, root string, terminated termination, w *shellcmd.ReportWriter, end *shellcmd.Outcome) error {
@@ -32,7 +29,7 @@ func (h *handler) endCommand(t *task, e *shellcmd.Command, root string, terminat
 		if !t.isScript() || !t.endScript(end, terminated) {
 			return nil
 		}
-		markKilled(end, syscall.SIGTERM, stoppedReason) // even if it has exited with status 0
+		end.MarkKilled(syscall.SIGTERM, shellcmd.StoppedReason) // even if it has exited with status 0
 	}
 	if t.isScript() {
 		t.BeginGrace(returnTime)
@@ -61,7 +58,7 @@ func returnRemovals(e *shellcmd.Command, dir *workspace.Dir, w *shellcmd.ReportW
 	removed := dir.Removed()
 	var others []string
 	for _, name := range slices.Backward(removed) { // entries before their parents
-		as, selected := removalAs(e, name, removed)
+		as, selected := e.RemovalAs(name, removed)
 		if !selected {
 			others = append(others, name)
 		} else if err := w.File(shellcmd.File{Name: as, Removed: true, Was: dir.Original(name)}, nil); err != nil {
@@ -73,20 +70,6 @@ func returnRemovals(e *shellcmd.Command, dir *workspace.Dir, w *shellcmd.ReportW
 		end.Removed = append(end.Removed, strings.ToValidUTF8(e.FromWorkDir(name), "?"))
 	}
 	return nil
-}
-
-// removalAs returns the name in the report of one of the sorted removed inputs, if the caller is to remove it too.
-func removalAs(e *shellcmd.Command, name string, removed []string) (as string, selected bool) {
-	for i := 0; e.Changes && i < len(e.Returns); i++ {
-		from, base := e.Return(i), e.ReportedAs(i).Base
-		rest, matches := from.Match(name)
-		_, isMissing := slices.BinarySearch(removed, e.Returns[i])               // the command has failed to make it
-		isApart := e.TaskDir() != "" && strings.HasPrefix(base, e.TaskDir()+"/") // the caller's input is not there
-		if matches && !isMissing && !isApart {
-			return base + rest, true
-		}
-	}
-	return "", false
 }
 
 // returner adds a command's files to its report.

@@ -12,6 +12,7 @@ import (
 	"github.com/meshnode/meshnode/internal/base/stream"
 	"github.com/meshnode/meshnode/internal/exec/sandbox"
 	"github.com/meshnode/meshnode/internal/exec/sandbox/overlay"
+	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
 	"github.com/meshnode/meshnode/internal/sys/filetree"
 	"github.com/meshnode/meshnode/protocol"
@@ -90,7 +91,7 @@ func (h *handler) launch(c *process) (err error) {
 	}
 	for _, variable := range box.Env() {
 		name, _, _ := strings.Cut(variable, "=")
-		if _, set := LookupEnv(t.Env, name); !set {
+		if _, set := shellcmd.LookupEnv(t.Env, name); !set {
 			c.cmd.Env = append(c.cmd.Env, variable)
 		}
 	}

@@ -80,7 +80,7 @@ func (t *task) isTemporary(e *shellcmd.Command, top, name string) bool {
 	if strings.Contains(e.Command, name) {
 		return false
 	}
-	if chosen, _ := LookupEnv(t.Env, "TMPDIR"); path.Clean(chosen) == path.Dir(name) {
+	if chosen, _ := shellcmd.LookupEnv(t.Env, "TMPDIR"); path.Clean(chosen) == path.Dir(name) {
 		return true
 	}
 	return path.Dir(name) == top && slices.ContainsFunc(temporaryNames, func(pattern string) bool {

@@ -17,7 +17,7 @@ func batchEnv(t *task, e *shellcmd.Command) []string {
 }
 
 // startScript restores what earlier runs of a script saved, and returns what the node needs to save more.
-func (h *handler) startScript(t *task, e *shellcmd.Command, end *shellcmd.Outcome) (start ScriptStart, err error) {
+func (h *handler) startScript(t *task, e *shellcmd.Command, end *shellcmd.Outcome) (start workspace.ScriptStart, err error) {
 	saved, err := workspace.ReadSource(t.Script.Saved, ".")
 	if err != nil {
 		return start, err
@@ -92,7 +92,7 @@ func (h *handler) describeRestored(saved *workspace.Source) error {
 // endScript waits until the node has saved what it needs of a script's directory. For the result, see
 // Script.Dropped.
 func (t *task) endScript(end *shellcmd.Outcome, terminated termination) (dropped bool) {
-	exit := ScriptExit{Succeeded: !end.Failed() && !t.Stopped()}
+	exit := workspace.ScriptExit{Succeeded: !end.Failed() && !t.Stopped()}
 	if !terminated.at.IsZero() {
 		exit.Intact, exit.Since = true, terminated.at
 		exit.Handled = terminated.handled

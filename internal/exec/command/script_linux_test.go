@@ -15,6 +15,7 @@ import (
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
 	"github.com/meshnode/meshnode/internal/exec/subprocess/subprocesstest"
+	"github.com/meshnode/meshnode/internal/exec/workspace"
 	"github.com/meshnode/meshnode/internal/sys/proc"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -24,27 +25,27 @@ type runningScript struct {
 	t      *testing.T
 	shared string
 	child  int
-	start  ScriptStart
+	start  workspace.ScriptStart
 	stop   context.CancelFunc
 
 	printed atomic.Int64 // the bytes of standard output that have arrived
 	done    chan struct{}
-	exit    ScriptExit // exit and err are valid once done is closed
+	exit    workspace.ScriptExit // exit and err are valid once done is closed
 	err     error
 
-	starting chan ScriptStart
+	starting chan workspace.ScriptStart
 	ending   atomic.Bool
 }
 
-func (s *runningScript) Starting(start ScriptStart) { s.starting <- start }
-func (s *runningScript) Ending(bool)                { s.ending.Store(true) }
-func (s *runningScript) Exited(exit ScriptExit)     { s.exit = exit }
+func (s *runningScript) Starting(start workspace.ScriptStart) { s.starting <- start }
+func (s *runningScript) Ending(bool)                          { s.ending.Store(true) }
+func (s *runningScript) Exited(exit workspace.ScriptExit)     { s.exit = exit }
 
 // launchScript runs a script until it has created the file $SHARED/ready.
 func launchScript(t *testing.T, e shellcmd.Command, secrets ...string) *runningScript {
 	t.Helper()
 	p := newTestPool(t, subprocess.Config{Size: 1})
-	s := &runningScript{t: t, shared: t.TempDir(), child: childOf(t, p), done: make(chan struct{}), starting: make(chan ScriptStart, 1)}
+	s := &runningScript{t: t, shared: t.TempDir(), child: childOf(t, p), done: make(chan struct{}), starting: make(chan workspace.ScriptStart, 1)}
 	saved := filepath.Join(t.TempDir(), "saved")
 	count := stream.Sink(func(b []byte) error {
 		s.printed.Add(int64(len(b)))

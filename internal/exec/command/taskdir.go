@@ -56,8 +56,8 @@ func (d *taskDir) list(t *task, e *shellcmd.Command) ([]workspace.File, error) {
 	var files []workspace.File
 	for _, f := range t.Files.Shipped {
 		file := shellcmd.File{Name: path.Join(e.WorkDir(), f.Name), Exec: f.Exec}
-		if f.Name == Launcher {
-			file.Name = Launcher
+		if f.Name == shellcmd.Launcher {
+			file.Name = shellcmd.Launcher
 		}
 		if at := slices.IndexFunc(e.Shared, func(s shellcmd.File) bool { return s.Name == f.Name }); at >= 0 {
 			file.Attrs = e.Shared[at].Attrs

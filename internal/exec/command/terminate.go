@@ -31,7 +31,7 @@ const seesHandlers = runtime.GOOS == "linux"
 // and if the signal may have cut a later write short.
 type termination struct {
 	at      time.Time
-	handled bool // see ScriptExit.Handled
+	handled bool // see workspace.ScriptExit.Handled
 }
 
 // terminate signals the command's processes, and waits until they have exited or must be killed.

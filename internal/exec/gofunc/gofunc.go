@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"github.com/meshnode/meshnode/internal/base/stream"
-	"github.com/meshnode/meshnode/internal/exec/subprocess"
+	"github.com/meshnode/meshnode/internal/core/task/program"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -90,7 +90,7 @@ func CallRecovering(ctx context.Context, f Func, in io.Reader, out, log io.Write
 	defer func() {
 		if p := recover(); p != nil {
 			fmt.Fprintf(log, "panic: %v\n\n%s", p, debug.Stack())
-			err = &subprocess.Error{Kind: protocol.FailTrap, Text: fmt.Sprintf("panicked: %v", p)}
+			err = &program.Error{Kind: protocol.FailTrap, Text: fmt.Sprintf("panicked: %v", p)}
 		}
 	}()
 	return f(ctx, in, out, log)

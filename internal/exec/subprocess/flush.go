@@ -4,18 +4,15 @@ import (
 	"context"
 	"io"
 
+	"github.com/meshnode/meshnode/internal/core/task/program"
 	"github.com/meshnode/meshnode/protocol"
 )
 
 // A program's output reaches the parent through the child, which a busy machine can delay for any time. A flush
 // therefore asks the child, whose answer follows that output in the same pipe.
 
-// Flush waits until the run's writers have received what its program had printed before the call. It reports whether
-// that output is whole, which it is not if the handler has withheld some.
-//
-// Calls must not overlap, and none may follow an error. A program that has exited does not answer, so a call then
-// fails when ctx or the run ends. Flush must not be called on the goroutine of Pool.Run.
-type Flush func(ctx context.Context) (whole bool, err error)
+// Flush waits for the output of a run. It must not be called on the goroutine of Pool.Run.
+type Flush = program.Flush
 
 // Flushes returns a channel that receives a value for each Flush. The handler answers with Flushed.
 func (t *Task) Flushes() <-chan struct{} { return t.flushes }

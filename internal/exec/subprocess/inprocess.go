@@ -10,6 +10,7 @@ import (
 	"github.com/meshnode/meshnode/internal/base/frame"
 	"github.com/meshnode/meshnode/internal/base/lifetime"
 	"github.com/meshnode/meshnode/internal/base/stream"
+	"github.com/meshnode/meshnode/internal/core/task/program"
 	"github.com/meshnode/meshnode/internal/exec/redact"
 )
 
@@ -20,7 +21,7 @@ import (
 // must not use Input, LastOutput, Mount, Listen or Exit.
 func RunInProcess(ctx context.Context, r Run, plan Plan, dir string, handle func(*Task) Result) (Report, error) {
 	var writeErr error // only handle writes
-	log := stream.NewHeadTail(WithDefaults(r.Limits).Log)
+	log := stream.NewHeadTail(program.WithDefaults(r.Limits).Log)
 	stderr := redact.NewWriter(io.MultiWriter(log, cmp.Or(r.Err, io.Discard)), r.Redact)
 	t := newTaskInProcess(plan, Settings{Dir: dir, Env: r.Env, Redact: r.Redact})
 	t.Stderr = stderr

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/meshnode/meshnode/internal/base/lifetime"
+	"github.com/meshnode/meshnode/internal/core/task/program"
 	"github.com/meshnode/meshnode/internal/sys/cgroup"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -134,7 +135,7 @@ func (p *Pool) Run(ctx context.Context, r Run) (Report, error) {
 			defer context.AfterFunc(r.Yielded, endTurn)()
 		}
 	}
-	r.Limits = WithDefaults(r.Limits)
+	r.Limits = program.WithDefaults(r.Limits)
 	for again := true; ; again = false {
 		c, err := p.acquire(&plan)
 		if err != nil {

@@ -7,6 +7,7 @@ import (
 	"io"
 	"time"
 
+	"github.com/meshnode/meshnode/internal/core/task/program"
 	"github.com/meshnode/meshnode/internal/exec/resource"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -74,20 +75,8 @@ type Report struct {
 	UsedNode bool
 }
 
-// Error describes a program's failure.
-type Error struct {
-	Kind protocol.FailKind
-	Code int // the exit status, if Kind is FailExit
-	// Signal is the signal that killed a command, if Kind is FailTrap.
-	Signal int
-	Text   string // a one-line message
-	// Memory, if Kind is FailHost, asks for another run that reserves this many bytes.
-	Memory int64
-	// Reported means that a worker sent the failure, so it says nothing about how its process exited.
-	Reported bool
-}
-
-func (e *Error) Error() string { return e.Text }
+// Error is the failure of a run.
+type Error = program.Error
 
 // Errorf returns an error of the given kind.
 func Errorf(kind protocol.FailKind, format string, args ...any) *Error {
@@ -100,18 +89,4 @@ func shortageError(s *resource.Shortage) *Error {
 		return &Error{Kind: protocol.FailMemory, Text: s.Text}
 	}
 	return &Error{Kind: protocol.FailHost, Text: s.Text, Memory: s.Next}
-}
-
-// WithDefaults returns l with the defaults in place of its unset fields.
-func WithDefaults(l Limits) Limits {
-	set := func(field *int64, value int64) {
-		if *field <= 0 {
-			*field = value
-		}
-	}
-	set(&l.Memory, 1<<30)
-	set(&l.Log, 1<<20)
-	set(&l.Output, 4<<30)
-	set((*int64)(&l.Timeout), int64(time.Hour))
-	return l
 }

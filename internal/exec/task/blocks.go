@@ -11,9 +11,9 @@ import (
 	"github.com/meshnode/meshnode/storage"
 )
 
-// tracker is a Getter that records the first unavailable block. It also lets a task wait for its
+// Tracker is a Getter that records the first unavailable block. It also lets a task wait for its
 // outstanding reads, which exist because files are read ahead.
-type tracker struct {
+type Tracker struct {
 	storage.Getter
 
 	mu    sync.Mutex
@@ -24,11 +24,11 @@ type tracker struct {
 
 var errEnded = errors.New("read after the task ended")
 
-func (t *tracker) Get(ctx context.Context, c protocol.CID) ([]byte, error) {
+func (t *Tracker) Get(ctx context.Context, c protocol.CID) ([]byte, error) {
 	return t.getFrom(ctx, t.Getter, c)
 }
 
-func (t *tracker) getFrom(ctx context.Context, from storage.Getter, c protocol.CID) ([]byte, error) {
+func (t *Tracker) getFrom(ctx context.Context, from storage.Getter, c protocol.CID) ([]byte, error) {
 	t.mu.Lock()
 	if t.ended {
 		t.mu.Unlock()
@@ -48,45 +48,45 @@ func (t *tracker) getFrom(ctx context.Context, from storage.Getter, c protocol.C
 	return data, err
 }
 
-// end rejects further reads and waits for the outstanding ones.
-func (t *tracker) end() {
+// End rejects further reads and waits for the outstanding ones.
+func (t *Tracker) End() {
 	t.mu.Lock()
 	t.ended = true
 	t.mu.Unlock()
 	t.busy.Wait()
 }
 
-// failure converts an error from reading root into a task failure. It blames the unavailable block
+// Failure converts an error from reading root into a task failure. It blames the unavailable block
 // if there is one, and otherwise root, which is then malformed. Content that cannot be decompressed
 // is not a lost input, because it fails on every node.
-func (t *tracker) failure(root protocol.CID, err error) error {
+func (t *Tracker) Failure(root protocol.CID, err error) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.lost.Defined() {
-		return lost(t.lost, err)
+		return Lost(t.lost, err)
 	}
 	if errors.Is(err, storage.ErrPacked) || errors.Is(err, storage.ErrBinary) {
 		return &Failed{Kind: protocol.FailRecord, Text: err.Error(), cause: err}
 	}
-	return lost(root, err)
+	return Lost(root, err)
 }
 
-// reader converts the errors from reading root through r into task failures.
-func (t *tracker) reader(root protocol.CID, r io.Reader) io.Reader {
-	return stream.MapError(r.Read, func(err error) error { return t.failure(root, err) })
+// Reader converts the errors from reading root through r into task failures.
+func (t *Tracker) Reader(root protocol.CID, r io.Reader) io.Reader {
+	return stream.MapError(r.Read, func(err error) error { return t.Failure(root, err) })
 }
 
-// leafStreamer is a tracker's Getter that reads raw blocks from another source.
+// leafStreamer is a Tracker's Getter that reads raw blocks from another source.
 type leafStreamer struct {
-	tracker *tracker
+	Tracker *Tracker
 	leaves  storage.Getter
 }
 
 func (s leafStreamer) Get(ctx context.Context, c protocol.CID) ([]byte, error) {
 	if c.Codec() == protocol.CodecRaw {
-		return s.tracker.getFrom(ctx, s.leaves, c)
+		return s.Tracker.getFrom(ctx, s.leaves, c)
 	}
-	return s.tracker.Get(ctx, c)
+	return s.Tracker.Get(ctx, c)
 }
 
 // GetTail implements storage.TailGetter.

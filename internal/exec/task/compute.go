@@ -32,7 +32,7 @@ func (t *running) compute(ctx context.Context) (Output, error) {
 		return Output{}, err
 	}
 	defer in.close()
-	if t.w.isReplica() {
+	if t.w.Manifest.Traits().Replicas {
 		return Output{}, t.steps(ctx, in, io.Discard)
 	}
 	if t.stage.Partitions == 0 {

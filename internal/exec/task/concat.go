@@ -22,7 +22,7 @@ func (t *running) concat(ctx context.Context) (Output, error) {
 		// hold it, so store a copy.
 		data, err := t.get.Get(ctx, root)
 		if err != nil {
-			return Output{}, lost(root, err)
+			return Output{}, Lost(root, err)
 		}
 		if _, err := t.put.Add(ctx, protocol.CodecRaw, data); err != nil {
 			return Output{}, fmt.Errorf("storing the output: %w", err)
@@ -65,7 +65,7 @@ func (src *inputs) measure(ctx context.Context, in protocol.Input) (storage.Part
 	}
 	f, err := storage.NewFile(ctx, get, in.CID)
 	if err != nil {
-		return storage.Part{}, lost(in.CID, err)
+		return storage.Part{}, Lost(in.CID, err)
 	}
 	return storage.Part{CID: in.CID, Size: f.Size()}, nil
 }

@@ -1,9 +1,10 @@
-package task
+package task_test
 
 import (
 	"strings"
 	"testing"
 
+	"github.com/meshnode/meshnode/internal/exec/task"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage"
 )
@@ -11,7 +12,7 @@ import (
 // TestConcatIgnoresClaimedSizes checks that wrong input sizes do not change the result.
 func TestConcatIgnoresClaimedSizes(t *testing.T) {
 	b := newBlocks()
-	r := NewRunner(Config{Store: b, Inputs: b, Dir: t.TempDir()})
+	r := task.NewRunner(task.Config{Store: b, Inputs: b, Dir: t.TempDir()})
 	large := strings.Repeat("0123456789abcdef", storage.ChunkSize/16+1) // two leaves under a node
 	for name, contents := range map[string][]string{
 		"one small":       {"abc"},
@@ -20,11 +21,11 @@ func TestConcatIgnoresClaimedSizes(t *testing.T) {
 		"small and large": {"abc", large, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
-			want := Output{}
+			want := task.Output{}
 			for _, lie := range []int64{0, 1, -1, 1 << 40} {
 				m := &protocol.Manifest{Stages: []protocol.Stage{{Kind: protocol.MapStage, Tasks: len(contents)},
 					{Kind: protocol.ConcatStage, From: []int{0}, Tasks: 1}}}
-				w := Work{Manifest: m, Task: protocol.Key{Stage: 1}}
+				w := task.Work{Manifest: m, Task: protocol.Key{Stage: 1}}
 				for _, c := range contents {
 					w.Inputs = append(w.Inputs, protocol.Input{CID: b.add(t, c), Size: int64(len(c)) + lie})
 				}
@@ -47,7 +48,7 @@ func TestConcatIgnoresClaimedSizes(t *testing.T) {
 // TestConcatOfBadInput checks that the failure names an input that is missing or is not a file.
 func TestConcatOfBadInput(t *testing.T) {
 	b := newBlocks()
-	r := NewRunner(Config{Store: b, Inputs: b, Dir: t.TempDir()})
+	r := task.NewRunner(task.Config{Store: b, Inputs: b, Dir: t.TempDir()})
 	here, gone := b.add(t, "abc"), b.add(t, "gone")
 	b.forget(gone)
 	doc, _, err := storage.PutDoc(t.Context(), b, protocol.Shuffle{})
@@ -56,7 +57,7 @@ func TestConcatOfBadInput(t *testing.T) {
 	}
 	for name, bad := range map[string]protocol.CID{"gone": gone, "a document": doc} {
 		m := &protocol.Manifest{Stages: []protocol.Stage{{Kind: protocol.MapStage, Tasks: 2}, {Kind: protocol.ConcatStage, From: []int{0}, Tasks: 1}}}
-		w := Work{Manifest: m, Task: protocol.Key{Stage: 1}, Inputs: []protocol.Input{{CID: here, Size: 3}, {CID: bad, Size: 4}}}
+		w := task.Work{Manifest: m, Task: protocol.Key{Stage: 1}, Inputs: []protocol.Input{{CID: here, Size: 3}, {CID: bad, Size: 4}}}
 		if failed := runErr(t, r, w, protocol.FailInput); failed.Lost != bad {
 			t.Errorf("%s: the lost input is %s, want %s", name, failed.Lost, bad)
 		}

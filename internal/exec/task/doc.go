@@ -6,7 +6,8 @@
 // deterministic, a task produces the same result on every node, regardless of the memory available
 // for sorting.
 //
-// Each attempt of a script passes through one ordered list of hooks, which script_hooks.go explains.
+// The package itself runs Go functions and built-in operations. A feature adds a [Launcher] for another kind of
+// program.
 //
 // The caller provides block storage and input fetching through [Config] and [Inputs]. Scratch files
 // are unlinked when created, so a task leaves nothing behind even if the process is killed.

@@ -1,6 +1,6 @@
 //go:build e2e
 
-package task
+package task_test
 
 import (
 	"fmt"
@@ -10,6 +10,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/meshnode/meshnode/internal/exec/task"
 	_ "github.com/meshnode/meshnode/internal/testkit/needs/needstest"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -28,7 +29,7 @@ func TestTotalSort(t *testing.T) {
 		by := rapid.SampledFrom([]protocol.Partitioner{protocol.ByRange, protocol.BySpread}).Draw(t, "by")
 		packed := rapid.Bool().Draw(t, "packed")
 		b := newBlocks()
-		r := NewRunner(Config{Store: b, Inputs: b, Dir: dir, SortMemory: rapid.Int64Range(1, 1<<22).Draw(t, "memory")})
+		r := task.NewRunner(task.Config{Store: b, Inputs: b, Dir: dir, SortMemory: rapid.Int64Range(1, 1<<22).Draw(t, "memory")})
 		keys := op("keys", `{"options": ["-s", "-k1.1,1.2"]}`)
 		m := b.flow(t, []string{strings.Join(lines, "\n")}, rapid.Int64Range(5, 500).Draw(t, "split"),
 			protocol.Stage{Pairs: true, Steps: steps(keys, op("pick", `{"max": 10, "format": "pairs"}`))},

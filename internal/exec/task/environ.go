@@ -5,10 +5,12 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"time"
 
 	"github.com/meshnode/meshnode/internal/dataflow/shuffle"
-	"github.com/meshnode/meshnode/internal/exec/command"
+	"github.com/meshnode/meshnode/internal/exec/secret"
+	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 )
 
 // Environment variables that identify the task to its programs. Their values are the same in every
@@ -44,6 +46,11 @@ func (t *running) env() []string {
 	part := t.inputs.split.Ranges[0]
 	return append(env, inputVar+"="+t.inputs.split.Name,
 		fmt.Sprintf("%s=%d", inputStartVar, part.Offset), fmt.Sprintf("%s=%d", inputLengthVar, part.Length))
+}
+
+// jobEnv returns the variables that all tasks of the job share.
+func (t *running) jobEnv() []string {
+	return slices.Concat(t.secrets.Env, t.w.Manifest.Env, secret.Env(t.secrets.Secrets))
 }
 
 // Env returns the environment of a task's programs, without the variables that describe its input.
@@ -90,6 +97,6 @@ func Getenv(ctx context.Context, name string) string {
 	if v := Of(ctx); v != nil && v.t != nil {
 		env = append(v.t.env(), env...)
 	}
-	value, _ := command.LookupEnv(env, name)
+	value, _ := shellcmd.LookupEnv(env, name)
 	return value
 }

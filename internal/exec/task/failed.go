@@ -7,9 +7,9 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/meshnode/meshnode/internal/core/task/program"
 	"github.com/meshnode/meshnode/internal/dataflow/record"
 	"github.com/meshnode/meshnode/internal/dataflow/shuffle"
-	"github.com/meshnode/meshnode/internal/exec/subprocess"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -37,8 +37,14 @@ func (f *Failed) Error() string { return f.Text }
 // Unwrap returns the underlying error, if any.
 func (f *Failed) Unwrap() error { return f.cause }
 
-// lost returns the failure for an unreadable input.
-func lost(c protocol.CID, cause error) error {
+// Because sets the result of Unwrap, and returns f.
+func (f *Failed) Because(err error) *Failed {
+	f.cause = err
+	return f
+}
+
+// Lost returns the failure for an unreadable input.
+func Lost(c protocol.CID, cause error) error {
 	return &Failed{
 		Kind: protocol.FailInput, Lost: c, cause: cause,
 		Text: fmt.Sprintf("input %s could not be read from any node: %v", c, cause),
@@ -49,7 +55,7 @@ func lost(c protocol.CID, cause error) error {
 // the task.
 func failedIn(role string, err error) *Failed {
 	var failed *Failed
-	var ran *subprocess.Error
+	var ran *program.Error
 	switch {
 	case errors.As(err, &failed):
 		return failed // it already says what failed

@@ -1,4 +1,4 @@
-package task
+package task_test
 
 import (
 	"bytes"
@@ -12,7 +12,9 @@ import (
 	"time"
 
 	"github.com/meshnode/meshnode/internal/base/stream"
+	"github.com/meshnode/meshnode/internal/core/task/program"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
+	"github.com/meshnode/meshnode/internal/exec/task"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage"
 )
@@ -39,7 +41,7 @@ func (f *fakePool) Run(_ context.Context, r subprocess.Run) (subprocess.Report, 
 
 func TestFailuresOfPrograms(t *testing.T) {
 	funcs := wordFuncs()
-	for name, f := range map[string]Func{
+	for name, f := range map[string]task.Func{
 		"pass": pass,
 		"fails": func(_ context.Context, _ io.Reader, _, log io.Writer) error {
 			fmt.Fprint(log, "about to fail")
@@ -79,10 +81,10 @@ func TestFailuresOfPrograms(t *testing.T) {
 			code: 1, text: "map task 0/0: the combiner: returned an error: no luck ?"},
 		{name: "combiner partition", program: funcProgram("pass"), combine: "renames", kind: protocol.FailRecord,
 			text: "the combiner: a record has the key of another partition"},
-		{name: "subprocess exit", program: wasm, runErr: &subprocess.Error{Kind: protocol.FailExit, Code: 3,
+		{name: "subprocess exit", program: wasm, runErr: &program.Error{Kind: protocol.FailExit, Code: 3,
 			Text: "exited with status 3"}, kind: protocol.FailExit, code: 3, text: "map task 0/0: exited with status 3", log: "its log"},
 		{name: "subprocess memory", program: wasm, runErr: fmt.Errorf("wrapped: %w",
-			&subprocess.Error{Kind: protocol.FailMemory, Text: "too large"}), kind: protocol.FailMemory, text: "map task 0/0: too large"},
+			&program.Error{Kind: protocol.FailMemory, Text: "too large"}), kind: protocol.FailMemory, text: "map task 0/0: too large"},
 		{name: "pool closed", program: wasm, runErr: subprocess.ErrClosed, kind: protocol.FailHost, text: subprocess.ErrClosed.Error()},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -94,9 +96,9 @@ func TestFailuresOfPrograms(t *testing.T) {
 			m := b.job(t, []string{"some\ninput\n"}, 100, stage)
 			m.Limits.Output, m.Limits.Timeout = 1000, 50*time.Millisecond
 			dir := t.TempDir()
-			r := NewRunner(Config{Store: b, Inputs: b, Funcs: funcs, Subprocesses: &fakePool{err: c.runErr}, Dir: dir})
-			_, err := r.Run(t.Context(), Work{Manifest: m})
-			var failed *Failed
+			r := withChildren(&fakePool{err: c.runErr}, task.Config{Store: b, Inputs: b, Funcs: funcs, Dir: dir})
+			_, err := r.Run(t.Context(), task.Work{Manifest: m})
+			var failed *task.Failed
 			if !errors.As(err, &failed) {
 				t.Fatalf("got %v", err)
 			}
@@ -120,10 +122,10 @@ func printFor(out io.Writer, n int) error {
 	return nil
 }
 
-func runErr(t *testing.T, r *Runner, w Work, kind protocol.FailKind) *Failed {
+func runErr(t *testing.T, r *task.Runner, w task.Work, kind protocol.FailKind) *task.Failed {
 	t.Helper()
 	_, err := r.Run(t.Context(), w)
-	var failed *Failed
+	var failed *task.Failed
 	if !errors.As(err, &failed) || failed.Kind != kind {
 		t.Fatalf("got %v, want a failure of kind %s", err, kind)
 	}
@@ -132,24 +134,24 @@ func runErr(t *testing.T, r *Runner, w Work, kind protocol.FailKind) *Failed {
 
 func TestLostInputs(t *testing.T) {
 	b, dir := newBlocks(), t.TempDir()
-	r := NewRunner(Config{Store: b, Inputs: b, Funcs: wordFuncs(), Subprocesses: &fakePool{}, Dir: dir})
+	r := withChildren(&fakePool{}, task.Config{Store: b, Inputs: b, Funcs: wordFuncs(), Dir: dir})
 	m := wordJob(t, b, []string{"a b c\n", "d e f\n"}, 6, 2, false)
 	var maps []protocol.Input
 	for i := range 2 {
-		out, err := r.Run(t.Context(), Work{Manifest: m, Task: protocol.Key{Index: i}})
+		out, err := r.Run(t.Context(), task.Work{Manifest: m, Task: protocol.Key{Index: i}})
 		if err != nil {
 			t.Fatal(err)
 		}
 		keep(t, r, out)
 		maps = append(maps, protocol.Input{CID: out.Result, Size: out.Size})
 	}
-	reduce := Work{Manifest: m, Task: protocol.Key{Stage: 1}, Inputs: maps}
+	reduce := task.Work{Manifest: m, Task: protocol.Key{Stage: 1}, Inputs: maps}
 
 	b.forget(m.Inputs[1])
-	if failed := runErr(t, r, Work{Manifest: m, Task: protocol.Key{Index: 1}}, protocol.FailInput); failed.Lost != m.Inputs[1] {
+	if failed := runErr(t, r, task.Work{Manifest: m, Task: protocol.Key{Index: 1}}, protocol.FailInput); failed.Lost != m.Inputs[1] {
 		t.Errorf("lost %s, want the file", failed.Lost)
 	}
-	runErr(t, r, Work{Manifest: m, Task: reduce.Task, Inputs: maps[:1]}, protocol.FailHost)
+	runErr(t, r, task.Work{Manifest: m, Task: reduce.Task, Inputs: maps[:1]}, protocol.FailHost)
 
 	var doc protocol.Shuffle
 	if err := protocol.Decode(b.data[maps[1].CID], &doc); err != nil {
@@ -165,7 +167,7 @@ func TestLostInputs(t *testing.T) {
 	}
 	module := protocol.NewCID(protocol.CodecRaw, []byte("gone"))
 	m.Stages[0].Steps = steps(&protocol.Program{Kind: protocol.Wasm, Module: module})
-	if failed := runErr(t, r, Work{Manifest: m}, protocol.FailInput); failed.Lost != module {
+	if failed := runErr(t, r, task.Work{Manifest: m}, protocol.FailInput); failed.Lost != module {
 		t.Errorf("lost %s, want the module", failed.Lost)
 	}
 	noScratch(t, dir)
@@ -180,7 +182,7 @@ func TestDamagedCompressedInput(t *testing.T) {
 		t.Fatal(err)
 	}
 	b := newBlocks()
-	r := NewRunner(Config{Store: b, Inputs: b, Funcs: wordFuncs(), Dir: t.TempDir()})
+	r := task.NewRunner(task.Config{Store: b, Inputs: b, Funcs: wordFuncs(), Dir: t.TempDir()})
 	in := []storage.Source{{Root: b.add(t, gz.String()[:gz.Len()-9]), Name: "x.gz"}}
 	table, doc, err := storage.CutInputs(t.Context(), b, b, in, storage.Cut{Text: true})
 	if err != nil {
@@ -188,7 +190,7 @@ func TestDamagedCompressedInput(t *testing.T) {
 	}
 	m := b.job(t, []string{"a\n"}, 6, protocol.Stage{Kind: protocol.MapStage, Steps: steps(funcProgram("split"))})
 	m.Stages[0].Splits, m.Stages[0].Tasks = table, doc.Count
-	if failed := runErr(t, r, Work{Manifest: m}, protocol.FailRecord); !strings.Contains(failed.Text, "cannot be decompressed: unexpected EOF") {
+	if failed := runErr(t, r, task.Work{Manifest: m}, protocol.FailRecord); !strings.Contains(failed.Text, "cannot be decompressed: unexpected EOF") {
 		t.Errorf("unexpected message %q", failed.Text)
 	}
 }
@@ -196,10 +198,10 @@ func TestDamagedCompressedInput(t *testing.T) {
 // TestNoSuchTask checks that an award for a nonexistent task fails cleanly.
 func TestNoSuchTask(t *testing.T) {
 	b := newBlocks()
-	r := NewRunner(Config{Store: b, Inputs: b, Funcs: wordFuncs(), Dir: t.TempDir()})
+	r := task.NewRunner(task.Config{Store: b, Inputs: b, Funcs: wordFuncs(), Dir: t.TempDir()})
 	m := wordJob(t, b, []string{"a\n"}, 6, 2, false)
 	for _, k := range []protocol.Key{{Stage: 3}, {Stage: -1}, {Index: 1}, {Index: -1}, {Stage: 1, Index: 2}} {
-		runErr(t, r, Work{Manifest: m, Task: k}, protocol.FailHost)
+		runErr(t, r, task.Work{Manifest: m, Task: k}, protocol.FailHost)
 	}
 }
 
@@ -207,7 +209,7 @@ func TestNoSuchTask(t *testing.T) {
 // whatever sizes it claims.
 func TestMalformedShuffleDocuments(t *testing.T) {
 	b := newBlocks()
-	r := NewRunner(Config{Store: b, Inputs: b, Funcs: wordFuncs(), Dir: t.TempDir()})
+	r := task.NewRunner(task.Config{Store: b, Inputs: b, Funcs: wordFuncs(), Dir: t.TempDir()})
 	m := wordJob(t, b, []string{"a\n"}, 6, 2, false)
 	file := b.add(t, "a\t1\n")
 	for _, parts := range [][]protocol.Partition{
@@ -224,7 +226,7 @@ func TestMalformedShuffleDocuments(t *testing.T) {
 		data := protocol.Encode(protocol.Shuffle{File: file, Parts: parts})
 		c := protocol.NewCID(protocol.CodecDagCBOR, data)
 		b.data[c] = data
-		w := Work{Manifest: m, Task: protocol.Key{Stage: 1}, Inputs: []protocol.Input{{CID: c}}}
+		w := task.Work{Manifest: m, Task: protocol.Key{Stage: 1}, Inputs: []protocol.Input{{CID: c}}}
 		if failed := runErr(t, r, w, protocol.FailInput); failed.Lost != c {
 			t.Errorf("%v: lost %s", parts, failed.Lost)
 		}
@@ -233,12 +235,12 @@ func TestMalformedShuffleDocuments(t *testing.T) {
 
 func TestFullDisk(t *testing.T) {
 	b := newBlocks()
-	r := NewRunner(Config{Store: b, Inputs: b, Funcs: wordFuncs(), Dir: t.TempDir()})
+	r := task.NewRunner(task.Config{Store: b, Inputs: b, Funcs: wordFuncs(), Dir: t.TempDir()})
 	m := wordJob(t, b, []string{strings.Repeat("word\n", 1<<18)}, 10<<20, 1, false)
 	plain := b.job(t, []string{strings.Repeat("a\n", protocol.MaxInline)}, 10<<20, protocol.Stage{Kind: protocol.MapStage, Steps: steps(funcProgram("split"))})
 	b.full = true
 	for _, m := range []*protocol.Manifest{m, plain} {
-		if failed := runErr(t, r, Work{Manifest: m}, protocol.FailHost); !errors.Is(failed, errFull) {
+		if failed := runErr(t, r, task.Work{Manifest: m}, protocol.FailHost); !errors.Is(failed, errFull) {
 			t.Errorf("got %v", failed)
 		}
 	}
@@ -247,16 +249,16 @@ func TestFullDisk(t *testing.T) {
 func TestCancel(t *testing.T) {
 	for _, c := range []struct {
 		name string
-		stop func(b *blocks, cancel func()) Func
+		stop func(b *blocks, cancel func()) task.Func
 	}{
-		{"while the program runs", func(_ *blocks, cancel func()) Func {
+		{"while the program runs", func(_ *blocks, cancel func()) task.Func {
 			return func(ctx context.Context, _ io.Reader, _, _ io.Writer) error { cancel(); <-ctx.Done(); return ctx.Err() }
 		}},
-		{"while the input is read", func(b *blocks, cancel func()) Func {
+		{"while the input is read", func(b *blocks, cancel func()) task.Func {
 			b.before = func(protocol.CID) { cancel() }
 			return pass
 		}},
-		{"while the output is written", func(_ *blocks, cancel func()) Func {
+		{"while the output is written", func(_ *blocks, cancel func()) task.Func {
 			return func(_ context.Context, _ io.Reader, out, _ io.Writer) error { cancel(); return printFor(out, 1<<30) }
 		}},
 	} {
@@ -265,8 +267,8 @@ func TestCancel(t *testing.T) {
 			defer cancel()
 			b, dir := newBlocks(), t.TempDir()
 			m := b.job(t, []string{"a\nb\n"}, 10, protocol.Stage{Kind: protocol.MapStage, Steps: steps(funcProgram("f"))})
-			r := NewRunner(Config{Store: b, Inputs: b, Funcs: map[string]Func{"f": c.stop(b, cancel)}, Dir: dir})
-			if _, err := r.Run(ctx, Work{Manifest: m}); !errors.Is(err, context.Canceled) {
+			r := task.NewRunner(task.Config{Store: b, Inputs: b, Funcs: map[string]task.Func{"f": c.stop(b, cancel)}, Dir: dir})
+			if _, err := r.Run(ctx, task.Work{Manifest: m}); !errors.Is(err, context.Canceled) {
 				t.Errorf("got %v", err)
 			}
 			noScratch(t, dir)
@@ -276,9 +278,9 @@ func TestCancel(t *testing.T) {
 
 func TestLog(t *testing.T) {
 	b := newBlocks()
-	r := NewRunner(Config{Store: b, Inputs: b, Funcs: wordFuncs(), Dir: t.TempDir()})
+	r := task.NewRunner(task.Config{Store: b, Inputs: b, Funcs: wordFuncs(), Dir: t.TempDir()})
 	m := wordJob(t, b, []string{"a b\n"}, 10, 1, true)
-	out, err := r.Run(t.Context(), Work{Manifest: m})
+	out, err := r.Run(t.Context(), task.Work{Manifest: m})
 	if err != nil || string(out.Log) != "split\nsummed\n" {
 		t.Errorf("the log is %q, %v", out.Log, err)
 	}

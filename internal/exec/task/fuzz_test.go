@@ -1,8 +1,9 @@
-package task
+package task_test
 
 import (
 	"testing"
 
+	"github.com/meshnode/meshnode/internal/exec/task"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage"
 )
@@ -14,7 +15,7 @@ func FuzzShuffleIndex(f *testing.F) {
 	file := protocol.NewCID(protocol.CodecRaw, []byte("a\nb\n"))
 	f.Add(protocol.Encode(protocol.Shuffle{File: file, Parts: []protocol.Partition{{Length: 2}, {Offset: 2, Length: 2}, {Offset: 4}}}))
 	f.Add(protocol.Encode(protocol.Shuffle{Parts: make([]protocol.Partition, partitions)}))
-	f.Add(protocol.Encode(protocol.Shuffle{File: file, Parts: []protocol.Partition{{Length: maxSpool - 1}, {Offset: maxSpool - 1, Length: 1}, {Offset: -1}}}))
+	f.Add(protocol.Encode(protocol.Shuffle{File: file, Parts: []protocol.Partition{{Length: task.MaxSpool - 1}, {Offset: task.MaxSpool - 1, Length: 1}, {Offset: -1}}}))
 	m := &protocol.Manifest{Stages: []protocol.Stage{{Partitions: partitions}, {From: []int{0}}}}
 	f.Fuzz(func(t *testing.T, data []byte) {
 		b := newBlocks()
@@ -22,21 +23,20 @@ func FuzzShuffleIndex(f *testing.F) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		r := &inputs{assignment: new(Runner).assign(Work{Manifest: m, Task: protocol.Key{Stage: 1}}), get: &tracker{Getter: b}}
-		doc, err := r.document(t.Context(), protocol.Input{CID: c})
+		file, partOf, err := task.ReadShuffleIndex(t.Context(), b, task.Work{Manifest: m, Task: protocol.Key{Stage: 1}}, protocol.Input{CID: c})
 		if err != nil {
 			return
 		}
 		var end int64
 		for p := range partitions {
-			part := pieceOf(protocol.Input{CID: c}, doc, p).part
+			part := partOf(p)
 			if part.Offset != end || part.Length < 0 {
 				t.Fatalf("part %d is %+v, the one before ends at %d", p, part, end)
 			}
 			end += part.Length
 		}
-		if end >= maxSpool || (end > 0) != doc.File.Defined() {
-			t.Fatalf("%d bytes of file %q", end, string(doc.File))
+		if end >= task.MaxSpool || (end > 0) != file.Defined() {
+			t.Fatalf("%d bytes of file %q", end, string(file))
 		}
 	})
 }

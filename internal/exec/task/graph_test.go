@@ -1,4 +1,4 @@
-package task
+package task_test
 
 import (
 	"bufio"
@@ -12,6 +12,7 @@ import (
 
 	"github.com/meshnode/meshnode/internal/exec/command"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
+	"github.com/meshnode/meshnode/internal/exec/task"
 	_ "github.com/meshnode/meshnode/internal/testkit/needs/needstest"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -55,7 +56,7 @@ func TestSideBySide(t *testing.T) {
 	b := newBlocks()
 	dir := t.TempDir()
 	both := func(ctx context.Context, in io.Reader, out, log io.Writer) error {
-		v := Of(ctx)
+		v := task.Of(ctx)
 		for i, s := range v.Streams {
 			text, err := io.ReadAll(s)
 			if err != nil {
@@ -75,7 +76,7 @@ func TestSideBySide(t *testing.T) {
 		}
 		return err
 	}
-	r := NewRunner(Config{Store: b, Inputs: b, Dir: dir, Funcs: map[string]Func{"both": both}})
+	r := task.NewRunner(task.Config{Store: b, Inputs: b, Dir: dir, Funcs: map[string]task.Func{"both": both}})
 	m := b.flow(t, []string{"b\t1\na\t2\n", "a\t3\nc\t4"}, 8,
 		protocol.Stage{},
 		protocol.Stage{Kind: protocol.ZipStage, From: []int{0, 0}, Beside: []int{0},
@@ -108,7 +109,7 @@ func TestStepPipeline(t *testing.T) {
 	b := newBlocks()
 	dir := t.TempDir()
 	var wrote int
-	funcs := map[string]Func{
+	funcs := map[string]task.Func{
 		"many": func(_ context.Context, in io.Reader, out, _ io.Writer) error {
 			for i := range 100_000 {
 				if _, err := fmt.Fprintln(out, i); err != nil {
@@ -126,10 +127,10 @@ func TestStepPipeline(t *testing.T) {
 		"fails": func(context.Context, io.Reader, io.Writer, io.Writer) error { return fmt.Errorf("no luck") },
 	}
 	pool := &countingPool{}
-	r := NewRunner(Config{Store: b, Inputs: b, Dir: dir, Funcs: funcs, Subprocesses: pool})
+	r := withChildren(pool, task.Config{Store: b, Inputs: b, Dir: dir, Funcs: funcs})
 	run := func(programs ...*protocol.Program) (string, error) {
 		m := b.flow(t, []string{"x\n"}, 10, protocol.Stage{Steps: steps(programs...)})
-		out, err := r.Run(t.Context(), Work{Manifest: m})
+		out, err := r.Run(t.Context(), task.Work{Manifest: m})
 		if err != nil {
 			return "", err
 		}
@@ -173,12 +174,12 @@ func (g *countingPool) Run(_ context.Context, r subprocess.Run) (subprocess.Repo
 func TestSideInputIsAFile(t *testing.T) {
 	b := newBlocks()
 	seen := ""
-	r := NewRunner(Config{Store: b, Inputs: b, Dir: t.TempDir(), Subprocesses: poolFunc(func(r subprocess.Run) error {
+	r := withChildren(poolFunc(func(r subprocess.Run) error {
 		f := r.Program.(command.Single).Files.Shipped[0]
 		text, err := os.ReadFile(f.Path)
 		seen = f.Name + ": " + string(text)
 		return err
-	})})
+	}), task.Config{Store: b, Inputs: b, Dir: t.TempDir()})
 	m := b.flow(t, []string{"a\nb\nc\n"}, 2, protocol.Stage{Name: "table"},
 		protocol.Stage{Beside: []int{0}, Steps: steps(&protocol.Program{Kind: protocol.Exec, Command: "any"})})
 	runAll(t, r, m)
@@ -203,8 +204,8 @@ func TestCounters(t *testing.T) {
 		}
 		return nil
 	}
-	r := NewRunner(Config{Store: b, Inputs: b, Dir: t.TempDir(), Funcs: map[string]Func{"counts": counts}})
-	out, err := r.Run(t.Context(), Work{Manifest: b.flow(t, []string{"x\n"}, 10, protocol.Stage{Steps: steps(funcProgram("counts"))})})
+	r := task.NewRunner(task.Config{Store: b, Inputs: b, Dir: t.TempDir(), Funcs: map[string]task.Func{"counts": counts}})
+	out, err := r.Run(t.Context(), task.Work{Manifest: b.flow(t, []string{"x\n"}, 10, protocol.Stage{Steps: steps(funcProgram("counts"))})})
 	if err != nil || string(out.Log) != text {
 		t.Fatalf("log %q, %v", out.Log, err)
 	}

@@ -1,4 +1,4 @@
-package task
+package task_test
 
 import (
 	"context"
@@ -18,6 +18,9 @@ import (
 	"github.com/meshnode/meshnode/internal/exec/image"
 	"github.com/meshnode/meshnode/internal/exec/image/imagecache"
 	"github.com/meshnode/meshnode/internal/exec/image/imagetest"
+	"github.com/meshnode/meshnode/internal/exec/shellcmd"
+	"github.com/meshnode/meshnode/internal/exec/task"
+	"github.com/meshnode/meshnode/internal/feature/images"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage"
 )
@@ -55,9 +58,10 @@ func TestImages(t *testing.T) {
 		image.Attach(m, &api.Image{Reference: "tool:1", Digest: l.DiffID, Platforms: []api.ImagePlatform{
 			{Arch: arch, Layers: []api.ImageLayer{l}, Entrypoint: []string{"tool"}, Cmd: []string{"--help"}},
 		}})
-		images := Images{Cache: imagecache.New(imagecache.Config{NodeDir: nodeDir}), Holders: holders}
-		r := NewRunner(Config{Store: b, Inputs: inputs, Subprocesses: pool, Dir: t.TempDir(), Images: images})
-		_, err := r.Run(t.Context(), Work{Manifest: m, Observer: &calls, Inputs: []protocol.Input{{CID: m.Stages[0].Splits}}})
+		r, host := withHost(pool, task.Config{Store: b, Inputs: inputs, Dir: t.TempDir()})
+		provider := &images.Provider{Cache: imagecache.New(imagecache.Config{NodeDir: nodeDir}), Inputs: inputs, Holders: holders}
+		host.Images = provider.Provide
+		_, err := r.Run(t.Context(), task.Work{Manifest: m, Observer: &calls, Inputs: []protocol.Input{{CID: m.Stages[0].Splits}}})
 		return err
 	}
 	blob := imagetest.Tar(imagetest.File("hello", 0o644, "world")).Gzip()
@@ -77,7 +81,7 @@ func TestImages(t *testing.T) {
 	if !slices.Equal(setup.Image.Entrypoint, []string{"tool"}) || !slices.Equal(setup.Image.Cmd, []string{"--help"}) {
 		t.Errorf("the entry point is %q, with %q", setup.Image.Entrypoint, setup.Image.Cmd)
 	}
-	if dir, set := command.LookupEnv(pool.runs[0].Env, "MESHNODE_DIR"); set {
+	if dir, set := shellcmd.LookupEnv(pool.runs[0].Env, "MESHNODE_DIR"); set {
 		t.Errorf("the layers count as content, so the command learns of %s", dir)
 	}
 	if !slices.Equal(inputs.holders, []peer.ID{"other"}) {
@@ -100,7 +104,7 @@ func TestImages(t *testing.T) {
 		"no variant for linux/":           {run(nodeDir, "vax", good), protocol.FailHost, protocol.Unavailable},
 		"cannot provide the image":        {run(notADirectory, runtime.GOARCH, good), protocol.FailHost, protocol.Unavailable},
 	} {
-		var f *Failed
+		var f *task.Failed
 		if !errors.As(c.err, &f) || f.Kind != c.kind || f.Code != c.code || !strings.Contains(f.Text, text) {
 			t.Errorf("got %#v, want %s with code %d: %s", c.err, c.kind, c.code, text)
 		}

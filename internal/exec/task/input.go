@@ -23,7 +23,7 @@ import (
 // only read are safe for concurrent use. An input that cannot be read gives a *Failed that names it.
 type inputs struct {
 	*assignment
-	get *tracker
+	get *Tracker
 
 	spans      []protocol.Span    // the tasks whose results are read
 	list       [][]protocol.Input // their results, by span
@@ -134,7 +134,7 @@ func (src *inputs) openSplit(ctx context.Context, in *taskInput) error {
 	table := src.stage.Splits
 	split, err := src.r.splits.Find(ctx, src.get, table, src.w.Manifest.SplitOf(src.w.Task))
 	if err != nil {
-		return src.get.failure(table, err)
+		return src.get.Failure(table, err)
 	}
 	if files := smallFiles(split.Ranges); len(files) > 1 { // avoids a round trip per file
 		src.r.cfg.Inputs.Prefetch(ctx, files, src.w.Inputs)
@@ -147,7 +147,7 @@ func (src *inputs) openSplit(ctx context.Context, in *taskInput) error {
 	src.split = split
 	r := src.readSplit(ctx, split)
 	in.closers = append(in.closers, r)
-	in.streams = []io.Reader{src.timed(src.get.reader(root, r))}
+	in.streams = []io.Reader{src.timed(src.get.Reader(root, r))}
 	return nil
 }
 
@@ -270,7 +270,7 @@ func (f *fileReader) Read(p []byte) (int, error) {
 	return 0, nil
 }
 
-func (f *fileReader) failure(err error) error { return f.in.get.failure(f.todo[0].CID, err) }
+func (f *fileReader) failure(err error) error { return f.in.get.Failure(f.todo[0].CID, err) }
 
 // openSideInput returns a reader for all results of the i-th side input stage.
 func (src *inputs) openSideInput(ctx context.Context, i int) (io.ReadCloser, error) {

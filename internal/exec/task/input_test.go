@@ -1,4 +1,4 @@
-package task
+package task_test
 
 import (
 	"context"
@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/meshnode/meshnode/internal/exec/task"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage"
 )
@@ -38,8 +39,8 @@ func TestOnlyTheLeavesOfLargeSplitsAreStreamed(t *testing.T) {
 	for size, want := range map[int64]int64{minStreamed: minStreamed / storage.ChunkSize, minStreamed / 4: 0} {
 		in := &streamCounter{blocks: newBlocks()}
 		m := in.job(t, []string{text}, size, protocol.Stage{Kind: protocol.MapStage, Steps: steps(funcProgram("discard"))})
-		r := NewRunner(Config{Store: in.blocks, Inputs: in, Funcs: map[string]Func{"discard": discard}, Dir: t.TempDir()})
-		if _, err := r.Run(t.Context(), Work{Manifest: m}); err != nil {
+		r := task.NewRunner(task.Config{Store: in.blocks, Inputs: in, Funcs: map[string]task.Func{"discard": discard}, Dir: t.TempDir()})
+		if _, err := r.Run(t.Context(), task.Work{Manifest: m}); err != nil {
 			t.Fatal(err)
 		}
 		if leaves, others := in.leaves.Load(), in.others.Load(); leaves != want || others != 0 {

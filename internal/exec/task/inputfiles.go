@@ -7,8 +7,8 @@ import (
 	"sync/atomic"
 
 	"github.com/meshnode/meshnode/internal/base/stream"
+	"github.com/meshnode/meshnode/internal/core/task/program"
 	"github.com/meshnode/meshnode/internal/dataflow/ops"
-	"github.com/meshnode/meshnode/internal/exec/subprocess"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage"
 )
@@ -54,7 +54,7 @@ func (f *inputFiles) open(ctx context.Context, part storage.Split) io.ReadCloser
 
 // failure converts an error from reading a file to a task failure, and records it.
 func (f *inputFiles) failure(file protocol.CID, err error) error {
-	err = f.in.get.failure(file, err)
+	err = f.in.get.Failure(file, err)
 	f.fault.CompareAndSwap(nil, &err)
 	return err
 }
@@ -82,6 +82,6 @@ func (r *rawFile) ReadAt(p []byte, offset int64) (n int, err error) {
 
 // exitedWithError reports whether a function returned an error, as opposed to exceeding a limit.
 func exitedWithError(err error) bool {
-	var failed *subprocess.Error
+	var failed *program.Error
 	return errors.As(err, &failed) && failed.Kind == protocol.FailExit
 }

@@ -1,4 +1,4 @@
-package task
+package task_test
 
 import (
 	"bytes"
@@ -16,6 +16,7 @@ import (
 
 	"github.com/meshnode/meshnode/internal/exec/command"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
+	"github.com/meshnode/meshnode/internal/exec/task"
 	"github.com/meshnode/meshnode/internal/feature/wasm/wasi"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage"
@@ -150,7 +151,7 @@ func chainStages(m *protocol.Manifest) {
 }
 
 // keep stores an inline result, as the caller of Run must.
-func keep(t fataler, r *Runner, out Output) {
+func keep(t fataler, r *task.Runner, out task.Output) {
 	t.Helper()
 	if out.Block == nil {
 		return
@@ -158,18 +159,18 @@ func keep(t fataler, r *Runner, out Output) {
 	if !out.Result.Verify(out.Block) {
 		t.Fatalf("the inline block does not match %s", out.Result)
 	}
-	if err := r.cfg.Store.Put(context.Background(), out.Result, out.Block); err != nil {
+	if err := r.Store().Put(context.Background(), out.Result, out.Block); err != nil {
 		t.Fatalf("%v", err)
 	}
 }
 
 // runAll runs every task of a job in order, passing results along, and returns the final one.
-func runAll(t fataler, r *Runner, m *protocol.Manifest) Output {
+func runAll(t fataler, r *task.Runner, m *protocol.Manifest) task.Output {
 	t.Helper()
-	results := make([][]Output, len(m.Stages))
+	results := make([][]task.Output, len(m.Stages))
 	for s, stage := range m.Stages {
 		for i := range stage.Tasks {
-			w := Work{Manifest: m, Task: protocol.Key{Stage: s, Index: i}}
+			w := task.Work{Manifest: m, Task: protocol.Key{Stage: s, Index: i}}
 			if stage.IsSource() {
 				w.Inputs = append(w.Inputs, protocol.Input{CID: stage.Splits})
 			}

@@ -4,9 +4,26 @@ import (
 	"context"
 	"io"
 
+	"github.com/meshnode/meshnode/internal/core/task/program"
 	"github.com/meshnode/meshnode/internal/dataflow/ops"
 	"github.com/meshnode/meshnode/protocol"
 )
+
+// launchOperation is the Launcher of built-in operations.
+func launchOperation(ctx context.Context, l *Launch) ([]byte, error) {
+	t, p := l.t, l.Program
+	if p.Func == ops.ParquetOp && t.r.Parquet == nil {
+		return nil, &program.Error{Kind: protocol.FailHost, Code: protocol.Unavailable, Text: ops.ErrNoParquet.Error()}
+	}
+
+	files := &inputFiles{in: t.inputs}
+	operation := t.operation(p, l.from, l.Streams, files)
+	log, err := runFunc(ctx, &t.r.abandoned, p.Func, operation, t.w.Manifest.Limits, t.stderrWriter(), l.Streams[0], l.Out)
+	if fault := files.fault.Load(); fault != nil && ctx.Err() == nil && exitedWithError(err) {
+		err = *fault
+	}
+	return log, err
+}
 
 // operation returns a built-in operation as a function.
 func (t *running) operation(p *protocol.Program, from seedInputs, streams []io.Reader, files *inputFiles) Func {
@@ -14,7 +31,7 @@ func (t *running) operation(p *protocol.Program, from seedInputs, streams []io.R
 		task := ops.Task{
 			Index: t.w.Task.Index, Tasks: t.stage.Tasks, Seed: seed(p, from),
 			Streams: streams, Files: files.list(ctx, p), Memory: t.sortMemory(), Dir: t.r.scratch,
-			Report: t.counters.addFinding,
+			Report: t.counters.addFinding, Parquet: t.r.Parquet,
 		}
 		for i := range t.inputs.stepSideInputs() {
 			task.Beside = append(task.Beside, func() (io.ReadCloser, error) { return t.inputs.openSideInput(ctx, i) })

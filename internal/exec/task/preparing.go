@@ -17,7 +17,8 @@ func (w *Work) Preparing(what string, done, total int64) {
 	}
 }
 
-func (w *Work) prepared() {
+// Prepared reports that the program has its files, and is about to start.
+func (w *Work) Prepared() {
 	if w.Observer != nil {
 		w.Observer.Prepared()
 	}

@@ -9,7 +9,7 @@ import (
 	"io"
 	"slices"
 
-	"github.com/meshnode/meshnode/internal/exec/subprocess"
+	"github.com/meshnode/meshnode/internal/core/task/program"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -88,28 +88,11 @@ func (t *running) program(ctx context.Context, role string, p *protocol.Program,
 
 // start runs p according to its kind and returns its log.
 func (t *running) start(ctx context.Context, p *protocol.Program, from seedInputs, streams []io.Reader, out io.Writer) ([]byte, error) {
-	switch p.Kind {
-	case protocol.Func:
-		f, ok := t.r.cfg.Funcs[p.Func]
-		if !ok {
-			return nil, &subprocess.Error{Kind: protocol.FailLoad, Text: fmt.Sprintf("the function %q is not registered on this node", p.Func)}
-		}
-		ctx = withInvocation(ctx, &Invocation{Args: p.Args, Index: t.w.Task.Index, Tasks: t.stage.Tasks, Streams: streams, t: t})
-		return runFunc(ctx, &t.r.abandoned, p.Func, t.redacted(f), t.w.Manifest.Limits, t.stderrWriter(), streams[0], out)
-	case protocol.Binary:
-		return nil, t.runBinary(ctx, p, streams, out)
-	case protocol.Builtin:
-		files := &inputFiles{in: t.inputs}
-		log, err := runFunc(ctx, &t.r.abandoned, p.Func, t.operation(p, from, streams, files), t.w.Manifest.Limits, t.stderrWriter(), streams[0], out)
-		if fault := files.fault.Load(); fault != nil && ctx.Err() == nil && exitedWithError(err) {
-			err = *fault
-		}
-		return log, err
+	launch, ok := t.r.Launchers[p.Kind]
+	if !ok {
+		return nil, &program.Error{Kind: protocol.FailHost, Text: fmt.Sprintf("this node runs no %s programs", p.Kind)}
 	}
-	if p.Resident {
-		return nil, t.runResident(ctx, p, streams, out)
-	}
-	return t.startSubprocess(ctx, p, from, streams[0], out)
+	return launch(ctx, &Launch{Work: &t.w, Stage: t.stage, Program: p, Streams: streams, Out: out, Blocks: t.get, t: t, from: from})
 }
 
 // stderrWriter returns the writer that receives a function's log as it is written.

@@ -1,4 +1,4 @@
-package task
+package task_test
 
 import (
 	"context"
@@ -14,6 +14,8 @@ import (
 
 	"github.com/meshnode/meshnode/internal/exec/filecache"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
+	"github.com/meshnode/meshnode/internal/exec/task"
+	"github.com/meshnode/meshnode/internal/feature/subprocess/launch"
 	"github.com/meshnode/meshnode/internal/feature/wasm/wasi"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -23,7 +25,7 @@ func TestCommands(t *testing.T) {
 	pool := subprocess.NewPool(subprocess.Config{Size: 1, Dir: t.TempDir()})
 	t.Cleanup(func() { _ = pool.Close() })
 	b, dir := newBlocks(), t.TempDir()
-	r := NewRunner(Config{Store: b, Inputs: b, Subprocesses: pool, Dir: dir})
+	r := withChildren(pool, task.Config{Store: b, Inputs: b, Dir: dir})
 	command := func(c string) *protocol.Program { return &protocol.Program{Kind: protocol.Exec, Command: c} }
 
 	script := protocol.File{Name: "words.sh", CID: b.add(t, "#!/bin/sh\ntr ' ' '\\n'\n"), Exec: true}
@@ -47,7 +49,7 @@ func TestCommands(t *testing.T) {
 	}
 
 	m.Stages[0].Steps = steps(command("head -n 1 >/dev/null; echo sorry >&2; exit 3"))
-	failed := runErr(t, r, Work{Manifest: m}, protocol.FailExit)
+	failed := runErr(t, r, task.Work{Manifest: m}, protocol.FailExit)
 	if failed.Code != 3 || !strings.HasPrefix(failed.Text, "map task 0/0: ") || string(failed.Log) != "sorry\n" {
 		t.Errorf("got %+v", failed)
 	}
@@ -58,12 +60,12 @@ func TestCommands(t *testing.T) {
 func TestModule(t *testing.T) {
 	b := newBlocks()
 	pool := &fakePool{}
-	r := NewRunner(Config{Store: b, Inputs: b, Subprocesses: pool, Dir: t.TempDir()})
+	r := withChildren(pool, task.Config{Store: b, Inputs: b, Dir: t.TempDir()})
 	m := b.job(t, []string{"a\n"}, 100, protocol.Stage{Kind: protocol.MapStage, Steps: steps(&protocol.Program{
 		Kind: protocol.Wasm, Module: b.add(t, "a module"),
 		Files: []protocol.File{{Name: "data", CID: b.add(t, "some data"), Exec: true}},
 	})})
-	if _, err := r.Run(t.Context(), Work{Manifest: m}); err != nil {
+	if _, err := r.Run(t.Context(), task.Work{Manifest: m}); err != nil {
 		t.Fatal(err)
 	}
 	got := pool.runs[0].Program.(wasi.Module)
@@ -83,11 +85,11 @@ func TestModule(t *testing.T) {
 func TestSeeds(t *testing.T) {
 	b := newBlocks()
 	pool := &fakePool{}
-	r := NewRunner(Config{Store: b, Inputs: b, Subprocesses: pool, Dir: t.TempDir()})
+	r := withChildren(pool, task.Config{Store: b, Inputs: b, Dir: t.TempDir()})
 	run := func(file, module string) [32]byte {
 		m := b.job(t, []string{file}, 100, protocol.Stage{Kind: protocol.MapStage, Steps: steps(&protocol.Program{Kind: protocol.Wasm, Module: b.add(t, module)})})
 		m.Name = fmt.Sprint(len(pool.runs))
-		if _, err := r.Run(t.Context(), Work{Manifest: m, Job: b.add(t, m.Name)}); err != nil {
+		if _, err := r.Run(t.Context(), task.Work{Manifest: m, Job: b.add(t, m.Name)}); err != nil {
 			t.Fatal(err)
 		}
 		return pool.runs[len(pool.runs)-1].Program.(wasi.Module).Seed
@@ -108,17 +110,17 @@ func TestEnvironment(t *testing.T) {
 	pool := &fakePool{}
 	var seen []string
 	look := func(ctx context.Context, _ io.Reader, _, _ io.Writer) error {
-		for _, name := range []string{"A", jobVar, stageVar, taskVar, "B"} {
-			seen = append(seen, Getenv(ctx, name))
+		for _, name := range []string{"A", "MESHNODE_JOB", "MESHNODE_STAGE", "MESHNODE_TASK", "B"} {
+			seen = append(seen, task.Getenv(ctx, name))
 		}
 		return nil
 	}
-	r := NewRunner(Config{Store: b, Inputs: b, Subprocesses: pool, Funcs: map[string]Func{"look": look}, Dir: t.TempDir()})
+	r := withChildren(pool, task.Config{Store: b, Inputs: b, Funcs: map[string]task.Func{"look": look}, Dir: t.TempDir()})
 	job := b.add(t, "a job")
 	for _, p := range []*protocol.Program{{Kind: protocol.Exec, Command: "x"}, funcProgram("look")} {
 		m := b.job(t, []string{"a\nb\n"}, 2, protocol.Stage{Name: "map", Kind: protocol.MapStage, Steps: steps(p)})
 		m.Env = []string{"A=1=2", "MESHNODE_TASK=9/9"}
-		if _, err := r.Run(t.Context(), Work{Manifest: m, Job: job, Task: protocol.Key{Index: 1}}); err != nil {
+		if _, err := r.Run(t.Context(), task.Work{Manifest: m, Job: job, Task: protocol.Key{Index: 1}}); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -129,7 +131,7 @@ func TestEnvironment(t *testing.T) {
 	if want := []string{"1=2", job.String(), "map", "0/1", ""}; !slices.Equal(seen, want) {
 		t.Errorf("a function sees %q, want %q", seen, want)
 	}
-	if got := Getenv(t.Context(), "A"); got != "" {
+	if got := task.Getenv(t.Context(), "A"); got != "" {
 		t.Errorf("outside of a task, A is %q", got)
 	}
 }
@@ -148,13 +150,13 @@ func TestCache(t *testing.T) {
 	gets := map[protocol.CID]int{}
 	b.before = func(c protocol.CID) { mu.Lock(); gets[c]++; mu.Unlock() }
 	k := filecache.New(dir, ".x", 2, 100)
-	get := &tracker{Getter: b}
+	get := &task.Tracker{Getter: b}
 
 	file := b.add(t, "content")
 	var wg sync.WaitGroup
 	for range 8 {
 		wg.Go(func() {
-			path, release, err := fetchFile(t.Context(), k, get, file)
+			path, release, err := launch.Fetch(t.Context(), k, get, file)
 			if err != nil {
 				t.Error(err)
 				return
@@ -169,12 +171,12 @@ func TestCache(t *testing.T) {
 	if gets[file] != 1 {
 		t.Errorf("fetched %d times", gets[file])
 	}
-	held, release, err := fetchFile(t.Context(), k, get, file)
+	held, release, err := launch.Fetch(t.Context(), k, get, file)
 	if err != nil {
 		t.Fatal(err)
 	}
 	for i := range 5 {
-		_, release, err := fetchFile(t.Context(), k, get, b.add(t, fmt.Sprint(i)))
+		_, release, err := launch.Fetch(t.Context(), k, get, b.add(t, fmt.Sprint(i)))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -192,17 +194,17 @@ func TestCache(t *testing.T) {
 
 	gone := b.add(t, "will be back")
 	b.forget(gone)
-	if _, _, err := fetchFile(t.Context(), k, get, gone); err == nil {
+	if _, _, err := launch.Fetch(t.Context(), k, get, gone); err == nil {
 		t.Error("a missing file was fetched")
 	}
 	b.add(t, "will be back")
-	if _, release, err := fetchFile(t.Context(), k, get, gone); err != nil {
+	if _, release, err := launch.Fetch(t.Context(), k, get, gone); err != nil {
 		t.Errorf("a failure was remembered: %v", err)
 	} else {
 		release()
 	}
-	var failed *Failed
-	if _, _, err := fetchFile(t.Context(), k, get, b.add(t, strings.Repeat("x", 101))); !errors.As(err, &failed) || failed.Kind != protocol.FailLoad {
+	var failed *task.Failed
+	if _, _, err := launch.Fetch(t.Context(), k, get, b.add(t, strings.Repeat("x", 101))); !errors.As(err, &failed) || failed.Kind != protocol.FailLoad {
 		t.Errorf("too large a file: %v", err)
 	}
 }

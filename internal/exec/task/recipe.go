@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/meshnode/meshnode/internal/dataflow/ops"
-	"github.com/meshnode/meshnode/internal/exec/command"
+	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage"
 )
@@ -87,7 +87,7 @@ func (r *Runner) Recipes(ctx context.Context, w Work) []protocol.Digest {
 // their submitter can write.
 func (a *assignment) hasEnvironment() bool {
 	return slices.ContainsFunc(a.stage.Programs(), func(p *protocol.Program) bool {
-		return slices.ContainsFunc(p.Files, func(f protocol.File) bool { return f.Name == command.Launcher })
+		return slices.ContainsFunc(p.Files, func(f protocol.File) bool { return f.Name == shellcmd.Launcher })
 	})
 }
 

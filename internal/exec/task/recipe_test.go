@@ -1,4 +1,4 @@
-package task
+package task_test
 
 import (
 	"testing"
@@ -6,8 +6,9 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/api"
-	"github.com/meshnode/meshnode/internal/exec/command"
 	"github.com/meshnode/meshnode/internal/exec/image"
+	"github.com/meshnode/meshnode/internal/exec/shellcmd"
+	"github.com/meshnode/meshnode/internal/exec/task"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage"
 )
@@ -15,7 +16,7 @@ import (
 // TestRecipe checks that the recipe depends on exactly the things that determine the result.
 func TestRecipe(t *testing.T) {
 	b := newBlocks()
-	r := NewRunner(Config{Store: b, Inputs: b, Dir: t.TempDir()})
+	r := task.NewRunner(task.Config{Store: b, Inputs: b, Dir: t.TempDir()})
 	shell := func(text string) *protocol.Program { return &protocol.Program{Kind: protocol.Exec, Command: text} }
 	all := func(files []string, k protocol.Key, change func(m *protocol.Manifest)) []protocol.Digest {
 		t.Helper()
@@ -31,7 +32,7 @@ func TestRecipe(t *testing.T) {
 		}
 		m.Stages[0].Splits, m.Stages[0].Tasks = splits, table.Count
 		change(m)
-		w := Work{Manifest: m, Job: b.add(t, "any"), Task: k}
+		w := task.Work{Manifest: m, Job: b.add(t, "any"), Task: k}
 		if k.Stage == 0 {
 			w.Inputs = []protocol.Input{{CID: splits}}
 		} else {
@@ -81,7 +82,7 @@ func TestRecipe(t *testing.T) {
 	if ann, bob := by("ann"), by("bob"); len(ann) != 2 || ann[0] != bob[0] || ann[1] == bob[1] {
 		t.Errorf("two submitters have the recipes %x and %x; want a shared one, and then one each", ann, bob)
 	}
-	launcher := protocol.File{Name: command.Launcher}
+	launcher := protocol.File{Name: shellcmd.Launcher}
 	if ann, bob := by("ann", launcher), by("bob", launcher); len(ann) != 1 || ann[0] == bob[0] {
 		t.Errorf("with an environment, two submitters have the recipes %x and %x; want one each", ann, bob)
 	}
@@ -98,7 +99,7 @@ func TestOpsRevision(t *testing.T) {
 		{protocol.Stage{Steps: steps(shell, sum)}, true},
 		{protocol.Stage{Steps: steps(shell), Combine: sum}, true},
 	} {
-		if got := len((&assignment{stage: &c.stage}).opsRevision()) > 0; got != c.want {
+		if got := len(task.OpsRevision(&c.stage)) > 0; got != c.want {
 			t.Errorf("%+v depends on the revision: %v, want %v", c.stage, got, c.want)
 		}
 	}

@@ -1,4 +1,4 @@
-package task
+package task_test
 
 import (
 	"errors"
@@ -8,7 +8,9 @@ import (
 
 	"github.com/meshnode/meshnode/internal/base/lifetime"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
+	"github.com/meshnode/meshnode/internal/exec/task"
 	"github.com/meshnode/meshnode/internal/exec/usage"
+	"github.com/meshnode/meshnode/internal/feature/commands"
 	"github.com/meshnode/meshnode/internal/testkit/needs"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -21,7 +23,7 @@ const residentShell = `next() {
 `
 
 // residentJob returns a runner, and a job of three tasks for a resident shell script.
-func residentJob(t *testing.T, script string) (*blocks, *Runner, *protocol.Manifest) {
+func residentJob(t *testing.T, script string) (*blocks, *task.Runner, *commands.Host, *protocol.Manifest) {
 	t.Helper()
 	b := &blocks{data: map[protocol.CID][]byte{}}
 	pool := subprocess.NewPool(subprocess.Config{Size: 1, Dir: t.TempDir()})
@@ -29,11 +31,13 @@ func residentJob(t *testing.T, script string) (*blocks, *Runner, *protocol.Manif
 	program := &protocol.Program{Kind: protocol.Exec, Command: residentShell + script, Resident: true}
 	m := b.job(t, []string{"a\nb\nc\n"}, 2, protocol.Stage{Kind: protocol.MapStage, Steps: steps(program)},
 		protocol.Stage{Kind: protocol.ConcatStage, Tasks: 1})
-	return b, NewRunner(Config{Store: b, Inputs: b, Dir: t.TempDir(), Residents: pool}), m
+	r, host := withHost(pool, task.Config{Store: b, Inputs: b, Dir: t.TempDir()})
+	host.Residents = pool
+	return b, r, host, m
 }
 
 func TestResidentCommandServesEquivalentJobs(t *testing.T) {
-	b, r, m := residentJob(t, `n=0; while next; do n=$((n+1)); printf '\0\0\0\2O%d\0\0\0\1E' $n; done`)
+	b, r, _, m := residentJob(t, `n=0; while next; do n=$((n+1)); printf '\0\0\0\2O%d\0\0\0\1E' $n; done`)
 	for _, step := range []struct{ env, want string }{{"A=1", "123"}, {"A=1", "456"}, {"A=2", "123"}, {"A=1", "789"}} {
 		m.Env = []string{step.env}
 		if got := b.read(t, runAll(t, r, m).Result); got != step.want {
@@ -43,17 +47,17 @@ func TestResidentCommandServesEquivalentJobs(t *testing.T) {
 }
 
 func TestResidentWorkerCountsForEachJob(t *testing.T) {
-	_, r, m := residentJob(t, `while next; do printf '\0\0\0\1E'; done`)
+	_, r, host, m := residentJob(t, `while next; do printf '\0\0\0\1E'; done`)
 	group := lifetime.NewGroup()
 	defer group.Wait()
 	defer group.Stop()
-	if r.cfg.Usage = usage.NewRecorder(group); r.cfg.Usage == nil {
+	if host.Children.Usage = usage.NewRecorder(group); host.Children.Usage == nil {
 		needs.NotRun(t, "this system has no /proc")
 	}
 	for _, name := range []string{"starts the worker", "reuses it"} {
 		job := protocol.NewCID(protocol.CodecDagCBOR, []byte(name))
-		_, err := r.Run(t.Context(), Work{Job: job, Manifest: m, Inputs: []protocol.Input{{CID: m.Stages[0].Splits}}})
-		if _, measured := r.cfg.Usage.History(job); err != nil || !measured {
+		_, err := r.Run(t.Context(), task.Work{Job: job, Manifest: m, Inputs: []protocol.Input{{CID: m.Stages[0].Splits}}})
+		if _, measured := host.Children.Usage.History(job); err != nil || !measured {
 			t.Errorf("the job that %s: measured %v, error %v", name, measured, err)
 		}
 	}
@@ -72,12 +76,12 @@ func TestResidentFailures(t *testing.T) {
 		{`next; printf '\0\0\1\0O'; next`, "more than its limit", protocol.FailOutput},
 		{`next; next`, "time limit", protocol.FailTime},
 	} {
-		_, r, m := residentJob(t, c.script)
+		_, r, _, m := residentJob(t, c.script)
 		if m.Limits.Output = 100; c.kind == protocol.FailTime {
 			m.Limits.Timeout = 50 * time.Millisecond
 		}
-		_, err := r.Run(t.Context(), Work{Manifest: m, Inputs: []protocol.Input{{CID: m.Stages[0].Splits}}})
-		var failed *Failed
+		_, err := r.Run(t.Context(), task.Work{Manifest: m, Inputs: []protocol.Input{{CID: m.Stages[0].Splits}}})
+		var failed *task.Failed
 		if !errors.As(err, &failed) || failed.Kind != c.kind || !strings.Contains(failed.Text, c.text) {
 			t.Errorf("%s: got %v, want a failure of kind %s with %q", c.script, err, c.kind, c.text)
 		}

@@ -9,66 +9,35 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/stream"
-	"github.com/meshnode/meshnode/internal/data/fileset"
+	"github.com/meshnode/meshnode/internal/core/task/program"
+	"github.com/meshnode/meshnode/internal/dataflow/ops"
 	"github.com/meshnode/meshnode/internal/dataflow/shuffle"
-	"github.com/meshnode/meshnode/internal/exec/attach"
 	"github.com/meshnode/meshnode/internal/exec/crash"
-	"github.com/meshnode/meshnode/internal/exec/envsetup"
-	"github.com/meshnode/meshnode/internal/exec/filecache"
 	"github.com/meshnode/meshnode/internal/exec/gofunc"
 	"github.com/meshnode/meshnode/internal/exec/image"
-	"github.com/meshnode/meshnode/internal/exec/jobslot"
-	"github.com/meshnode/meshnode/internal/exec/resource"
 	"github.com/meshnode/meshnode/internal/exec/secret"
-	"github.com/meshnode/meshnode/internal/exec/subprocess"
-	"github.com/meshnode/meshnode/internal/exec/tenant"
-	"github.com/meshnode/meshnode/internal/exec/usage"
-	"github.com/meshnode/meshnode/internal/exec/workspace"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage"
 )
 
 // Config configures a Runner.
 type Config struct {
-	Store        storage.Putter  // stores results
-	Inputs       Inputs          // reads inputs and the results of other tasks
-	Subprocesses Subprocesses    // runs wasm and exec programs; if nil, they fail
-	Funcs        map[string]Func // in-process functions, by their name in manifests
-	Dir          string          // for scratch and program files; used only by this Runner
-	Keyring      *secret.Keyring // decrypts the secrets of jobs; if nil, tasks with secrets fail
-	// Residents hosts the workers of resident commands. If it is nil, they fail.
-	Residents *subprocess.Pool
-	// Checkpoints stores the checkpoints of scripts. If it is nil, scripts fail.
-	Checkpoints Checkpoints
-	// Returned, if set, adds the files that a script's dependencies returned to a source. If they are
-	// unreachable or gone, the error is a *Failed. If the script may run without some, it fails with
-	// ErrPartial unless partial is set.
-	Returned func(ctx context.Context, w Work, partial bool, to *workspace.Source) error
-	// Leftovers, if set, keeps the files that scripts do not return.
-	Leftovers Leftovers
+	Store   storage.Putter  // stores results
+	Inputs  Inputs          // reads inputs and the results of other tasks
+	Funcs   map[string]Func // in-process functions, by their name in manifests
+	Dir     string          // for scratch files
+	Keyring *secret.Keyring // decrypts the secrets of jobs; if nil, tasks with secrets fail
 	// SortMemory is how many bytes a task may sort or merge before it spills to disk. Zero means
 	// shuffle.DefaultMemory.
 	SortMemory int64
-	Host       Host // for the commands of jobs with content
-	// Memory, if not nil, limits the total memory of the node's subprocesses.
-	Memory *resource.Budget
-	// Usage, if not nil, records what the subprocesses use for each job.
-	Usage *usage.Recorder
-	// Disk limits the bytes in a command's directory. Zero means half of the free space.
-	Disk int64
-	// Tenants confines commands. If it is nil, they run without a sandbox.
-	Tenants *tenant.Set
-	// Mounter serves the mounts of commands. If it is nil, commands with mounts fail.
-	Mounter Mounter
-	Images  Images
-	// Environments provides the environments of commands. If it is nil, the node declines jobs that have any.
-	Environments *envsetup.Provider
-	// Link, if set, saves a copy of each file that tasks share. They never get the links themselves.
-	Link fileset.LinkFunc
 	// Crashes, if not nil, records the work in the node's own process.
 	Crashes *crash.Watch
 }
+
+// Func is a program that runs in the node's process.
+type Func = api.Func
 
 // Inputs fetches the data that tasks read. It must be safe for concurrent use.
 type Inputs interface {
@@ -84,16 +53,6 @@ type Inputs interface {
 	// reports.
 	Prefetch(ctx context.Context, blocks []protocol.CID, in []protocol.Input)
 }
-
-// Subprocesses runs programs in subprocesses. subprocess.Pool implements it.
-type Subprocesses interface {
-	Run(ctx context.Context, r subprocess.Run) (subprocess.Report, error)
-}
-
-// Func is a program that runs in the node's process. It reads a split from in, writes records to
-// out, and logs to log. A non-nil error fails the task. A Func must return promptly once its
-// context is done, because a goroutine cannot be killed.
-type Func func(ctx context.Context, in io.Reader, out, log io.Writer) error
 
 // Work is a task to run.
 type Work struct {
@@ -123,14 +82,8 @@ type Work struct {
 	// Lasting, if not nil, outlives the context of Run. Until it is done, a canceled command has its grace
 	// period, and a script's checkpoint is saved.
 	Lasting context.Context
-	// Yield, if not nil, is called when the task's command gives up its slots; see yieldMark.
+	// Yield, if not nil, is called when the task's command gives up its slots.
 	Yield func(protocol.Key)
-	// Access, if not nil, lets the node enter the task's commands while they run.
-	Access *attach.Config
-	// Rank, if not nil, runs each attempt of a script.
-	Rank Rank
-	// Checkpoints, if not nil, takes the place of Config.Checkpoints.
-	Checkpoints Checkpoints
 }
 
 // Output is the outcome of a successful task.
@@ -146,7 +99,7 @@ type Output struct {
 	Log          []byte // the programs' logs, in order
 	Took         time.Duration
 	PeakMemory   int64 // the most that one of its subprocesses used, in bytes
-	FailedStatus int   // see subprocess.Report
+	FailedStatus int   // see Summary
 	// Counters holds the programs' counters, sorted.
 	Counters []protocol.Counter
 	// Personal means that a confined command may have used something that its submitter can write, so other
@@ -156,19 +109,33 @@ type Output struct {
 	InputWait time.Duration
 }
 
-// Runner runs tasks.
+// Runner runs tasks. Its exported fields may be changed only before it runs any.
 type Runner struct {
+	// Launchers has an entry for each kind of program that the node can run.
+	Launchers map[protocol.ProgramKind]Launcher
+	// Parquet may be nil. The node then declines the jobs that read Parquet files.
+	Parquet ops.ParquetReader
+
 	cfg       Config
 	scratch   string
-	modules   *filecache.Cache
-	files     *filecache.Cache
-	binaries  *filecache.Cache
-	sets      *filecache.Cache
 	splits    *storage.Splits
 	abandoned gofunc.Caller
-	jobSlots  jobslot.Table
-	graces    gracePeriods
 }
+
+// NewRunner returns a Runner of Go functions and built-in operations. It starts no goroutine and does not access
+// the disk.
+func NewRunner(cfg Config) *Runner {
+	cfg.SortMemory = cmp.Or(cfg.SortMemory, shuffle.DefaultMemory)
+	return &Runner{
+		Launchers: map[protocol.ProgramKind]Launcher{protocol.Func: launchFunc, protocol.Builtin: launchOperation},
+		cfg:       cfg,
+		scratch:   filepath.Join(cfg.Dir, "scratch"),
+		splits:    storage.NewSplits(),
+	}
+}
+
+// Scratch returns the directory for the temporary files of tasks.
+func (r *Runner) Scratch() string { return r.scratch }
 
 // AbandonedFuncs returns the names of abandoned functions: those that ignored their context and are still
 // running after their task ended.
@@ -176,30 +143,6 @@ func (r *Runner) AbandonedFuncs() []string { return r.abandoned.Abandoned() }
 
 // Crashes returns Config.Crashes.
 func (r *Runner) Crashes() *crash.Watch { return r.cfg.Crashes }
-
-const (
-	keepModules = 64 // the subprocesses cache the compiled forms
-	keepSets    = 8
-	keepFiles   = 512 // two programs with protocol.MaxFiles each
-
-	maxModule = 256 << 20
-	maxFile   = 4 << 30
-)
-
-// NewRunner returns a Runner. It starts no goroutine and does not access the disk.
-func NewRunner(cfg Config) *Runner {
-	cfg.SortMemory = cmp.Or(cfg.SortMemory, shuffle.DefaultMemory)
-	return &Runner{
-		cfg:     cfg,
-		scratch: filepath.Join(cfg.Dir, "scratch"),
-		modules: filecache.New(filepath.Join(cfg.Dir, "modules"), ".wasm", keepModules, maxModule),
-		files:   filecache.New(filepath.Join(cfg.Dir, "files"), "", keepFiles, maxFile),
-		splits:  storage.NewSplits(),
-
-		binaries: filecache.New(filepath.Join(cfg.Dir, "binaries"), "", keepBinaries, maxFile),
-		sets:     filecache.New(filepath.Join(cfg.Dir, "sets"), "", keepSets, maxFile),
-	}
-}
 
 // Run runs a task to completion. The error is a *Failed, or wraps the error of ctx. In that case,
 // the output has only the log, and the report of a script that was canceled with ErrDropped.
@@ -212,13 +155,13 @@ func (r *Runner) Run(ctx context.Context, w Work) (Output, error) {
 		w.LiveLog = &unavailableFilter{to: w.LiveLog}
 	}
 	a := r.assign(w)
-	get := &tracker{Getter: r.cfg.Inputs.Getter(w.Inputs)}
+	get := &Tracker{Getter: r.cfg.Inputs.Getter(w.Inputs)}
 	t := &running{
 		assignment: a,
 		inputs:     &inputs{assignment: a, get: get},
 		get:        get,
 		put:        &inlinePutter{Putter: cmp.Or(w.Store, r.cfg.Store)},
-		log:        stream.NewHeadTail(subprocess.WithDefaults(w.Manifest.Limits).Log),
+		log:        stream.NewHeadTail(program.WithDefaults(w.Manifest.Limits).Log),
 	}
 	out, err := t.runAndWait(WithGPUs(ctx, w.Grant.GPUs))
 	if err == nil {
@@ -300,7 +243,7 @@ func (r *Runner) Prefetch(ctx context.Context, m *protocol.Manifest, tasks []pro
 type running struct {
 	*assignment
 	inputs *inputs
-	get    *tracker // that of inputs
+	get    *Tracker // that of inputs
 	put    *inlinePutter
 	log    *stream.HeadTail
 
@@ -314,7 +257,7 @@ type running struct {
 	attempt  int  // from 1; see runTries
 	skipped  bool // the program failed, and the task produces empty output
 
-	reason      atomic.Pointer[string]              // see subprocess.Report.Reason
+	reason      atomic.Pointer[string]              // see Summary
 	status      atomic.Int64                        // see Output.FailedStatus
 	failedItems atomic.Int64                        // see protocol.Outcome
 	blamed      atomic.Pointer[protocol.FailedItem] // see BlameItem
@@ -323,7 +266,7 @@ type running struct {
 // runAndWait runs the task, then cancels its read-ahead and waits for it.
 func (t *running) runAndWait(ctx context.Context) (Output, error) {
 	ctx, cancel := context.WithCancel(ctx)
-	defer t.get.end()
+	defer t.get.End()
 	defer cancel()
 	return t.run(ctx)
 }

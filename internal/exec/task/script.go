@@ -1,12 +1,9 @@
 package task
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
-
-	"github.com/meshnode/meshnode/internal/exec/subprocess"
 )
 
 // ErrDropped is the cause with which to cancel a script that will not run again. It then returns its files
@@ -32,21 +29,5 @@ func (t *running) stoppedReport(ctx context.Context, up *upload) Output {
 	return Output{Result: root, Size: size, Block: t.put.block(root)}
 }
 
-// runScript runs one attempt of a script through its hooks. Start runs the command in its sandbox.
-func (t *running) runScript(ctx context.Context, start subprocess.Runner, r subprocess.Run) (subprocess.Report, error) {
-	if t.r.cfg.Checkpoints == nil {
-		return subprocess.Report{}, fmt.Errorf("this node cannot store the checkpoints of job %s", t.w.Job)
-	}
-
-	s := &scriptRun{
-		work:        t.w,
-		scratch:     t.r.scratch,
-		note:        t.note,
-		checkpoints: cmp.Or(t.w.Checkpoints, t.r.cfg.Checkpoints),
-		leftovers:   t.r.cfg.Leftovers,
-		graces:      &t.r.graces,
-		run:         r,
-		start:       start,
-	}
-	return s.execute(ctx, scriptHooks)
-}
+// ErrPartial reports that a job lacks some of the files that other jobs with its dependencies may have.
+var ErrPartial = errors.New("the files of an earlier job are missing")

@@ -24,7 +24,7 @@ func (t *running) openSecrets(ctx context.Context) error {
 	}
 	sealed, err := t.get.Get(ctx, m.Secrets.Envelope)
 	if err != nil {
-		return lost(m.Secrets.Envelope, err)
+		return Lost(m.Secrets.Envelope, err)
 	}
 	if t.secrets, err = t.r.cfg.Keyring.Open(m, sealed); errors.Is(err, secret.ErrForeign) {
 		return &Failed{Kind: protocol.FailLoad, Text: err.Error(), cause: err}

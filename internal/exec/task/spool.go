@@ -44,11 +44,11 @@ func (src *inputs) documents(ctx context.Context, list []protocol.Input) ([]prot
 func (src *inputs) document(ctx context.Context, in protocol.Input) (protocol.Shuffle, error) {
 	var doc protocol.Shuffle
 	if err := storage.GetDoc(ctx, src.get, in.CID, &doc); err != nil {
-		return protocol.Shuffle{}, lost(in.CID, err)
+		return protocol.Shuffle{}, Lost(in.CID, err)
 	}
 	want := src.w.Manifest.Stages[src.stage.From[0]].Partitions
 	if len(doc.Parts) != want || !isContiguous(doc) {
-		return protocol.Shuffle{}, lost(in.CID, fmt.Errorf("it is not a shuffle document of %d partitions", want))
+		return protocol.Shuffle{}, Lost(in.CID, fmt.Errorf("it is not a shuffle document of %d partitions", want))
 	}
 	return doc, nil
 }
@@ -96,7 +96,7 @@ func (src *inputs) spool(ctx context.Context, pieces []piece) (*spool, error) {
 			continue
 		}
 		if r, local := src.w.Scratch.Section(ctx, p.file, p.part.Offset, p.part.Length); local {
-			s.pieces[i] = stream.MapError(r.Read, func(err error) error { return lost(p.in.CID, err) })
+			s.pieces[i] = stream.MapError(r.Read, func(err error) error { return Lost(p.in.CID, err) })
 		} else {
 			remote = append(remote, i)
 			at[i] = size
@@ -131,7 +131,7 @@ func (src *inputs) fetch(ctx context.Context, p piece, w io.WriterAt) error {
 		return fmt.Errorf("buffering a fetched input: %w", to.err)
 	}
 	if err != nil {
-		return lost(p.in.CID, err)
+		return Lost(p.in.CID, err)
 	}
 	return nil
 }

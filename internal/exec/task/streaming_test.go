@@ -1,4 +1,4 @@
-package task
+package task_test
 
 import (
 	"os"
@@ -7,22 +7,23 @@ import (
 	"testing"
 
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
+	"github.com/meshnode/meshnode/internal/exec/task"
 	"github.com/meshnode/meshnode/protocol"
 )
 
-// commands runs jobs of commands in real subprocesses.
-type commands struct {
+// streamingJobs runs jobs of commands in real subprocesses.
+type streamingJobs struct {
 	t *testing.T
 	b *blocks
-	r *Runner
+	r *task.Runner
 }
 
-func newCommands(t *testing.T) *commands {
+func newCommands(t *testing.T) *streamingJobs {
 	pool := subprocess.NewPool(subprocess.Config{Size: 1, Dir: t.TempDir()})
 	t.Cleanup(func() { _ = pool.Close() })
 	b, dir := newBlocks(), t.TempDir()
 	t.Cleanup(func() { noScratch(t, dir) })
-	return &commands{t, b, NewRunner(Config{Store: b, Inputs: b, Subprocesses: pool, Dir: dir})}
+	return &streamingJobs{t, b, withChildren(pool, task.Config{Store: b, Inputs: b, Dir: dir})}
 }
 
 func run(command string) *protocol.Program {
@@ -30,7 +31,7 @@ func run(command string) *protocol.Program {
 }
 
 // job returns a job with one split per file. Reduce and combine may be "".
-func (c *commands) job(version uint, files []string, mapper, reduce, combine string) *protocol.Manifest {
+func (c *streamingJobs) job(version uint, files []string, mapper, reduce, combine string) *protocol.Manifest {
 	stages := []protocol.Stage{{Kind: protocol.MapStage, Steps: steps(run(mapper))}}
 	if reduce != "" {
 		stages[0].Partitions = 1
@@ -48,7 +49,7 @@ func (c *commands) job(version uint, files []string, mapper, reduce, combine str
 	return m
 }
 
-func (c *commands) result(m *protocol.Manifest) string {
+func (c *streamingJobs) result(m *protocol.Manifest) string {
 	c.t.Helper()
 	return c.b.read(c.t, runAll(c.t, c.r, m).Result)
 }
@@ -116,7 +117,7 @@ func TestNonUTF8Input(t *testing.T) {
 	if got := c.result(c.job(protocol.ManifestVersion, []string{latin}, "grep ERROR", "", "")); got != "ERROR caf\xe9\nERROR plain\n" {
 		t.Errorf("Latin-1: %q", got)
 	}
-	late := strings.Repeat("é", programBuffer) + "\n" + latin
+	late := strings.Repeat("é", (64<<10)) + "\n" + latin
 	if got := c.result(c.job(protocol.ManifestVersion, []string{late}, "grep -c ERROR", "", "")); got != "2\n" {
 		t.Errorf("Latin-1 after a lot of UTF-8: %q", got)
 	}
@@ -124,7 +125,7 @@ func TestNonUTF8Input(t *testing.T) {
 		t.Errorf("UTF-8: %q", got)
 	}
 	m := c.job(protocol.ManifestVersion, []string{latin}, "echo $LANG", "", "")
-	out, err := c.r.Run(t.Context(), Work{Manifest: m, Inputs: []protocol.Input{{CID: m.Stages[0].Splits}}})
+	out, err := c.r.Run(t.Context(), task.Work{Manifest: m, Inputs: []protocol.Input{{CID: m.Stages[0].Splits}}})
 	if err != nil || !strings.Contains(string(out.Log), "LANG=C") {
 		t.Errorf("the log does not mention the locale: %q, %v", out.Log, err)
 	}

@@ -6,9 +6,9 @@ import (
 	"io"
 	"sync"
 
+	"github.com/meshnode/meshnode/internal/core/task/program"
 	"github.com/meshnode/meshnode/internal/exec/image"
 	"github.com/meshnode/meshnode/internal/exec/redact"
-	"github.com/meshnode/meshnode/internal/exec/subprocess"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -31,7 +31,7 @@ func (t *running) orUnavailable(err error) error {
 	if t.counters.unavailable == "" || !image.HasOtherContent(t.w.Manifest) {
 		return err
 	}
-	return &subprocess.Error{Kind: protocol.FailHost, Code: protocol.Unavailable, Text: t.counters.unavailable}
+	return &program.Error{Kind: protocol.FailHost, Code: protocol.Unavailable, Text: t.counters.unavailable}
 }
 
 // withoutUnavailable removes the lines with unavailableMark from a log. The run's error already gives

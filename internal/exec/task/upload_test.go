@@ -1,11 +1,13 @@
-package task
+package task_test
 
 import (
 	"errors"
+	"io"
 	"math/rand/v2"
 	"slices"
 	"testing"
 
+	"github.com/meshnode/meshnode/internal/exec/task"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage"
 )
@@ -18,14 +20,13 @@ func TestUploadHasTheCIDOfAStoredFile(t *testing.T) {
 		data := make([]byte, size)
 		_, _ = source.Read(data)
 		store := newBlocks()
-		up := &upload{ctx: t.Context(), put: &inlinePutter{Putter: store}}
-		for piece := range slices.Chunk(data, 1+rng.IntN(size+1)) {
-			if _, err := up.Write(piece); err != nil {
-				t.Fatal(err)
+		root, got, err := task.Upload(t.Context(), store, func(up io.Writer) {
+			for piece := range slices.Chunk(data, 1+rng.IntN(size+1)) {
+				if _, err := up.Write(piece); err != nil {
+					t.Fatal(err)
+				}
 			}
-		}
-		root, got, err := up.result()
-		up.close()
+		})
 		if want := newBlocks().add(t, string(data)); err != nil || root != want || got != int64(size) {
 			t.Fatalf("%d bytes: got %s of %d bytes, %v; want %s", size, root, got, err, want)
 		}
@@ -39,10 +40,9 @@ func TestUploadReportsAFullStore(t *testing.T) {
 	for _, size := range []int{protocol.MaxInline + 1, 5 * storage.ChunkSize} {
 		store := newBlocks()
 		store.full = true
-		up := &upload{ctx: t.Context(), put: &inlinePutter{Putter: store}}
-		_, _ = up.Write(make([]byte, size)) // the error may come only with the result
-		_, _, err := up.result()
-		up.close()
+		_, _, err := task.Upload(t.Context(), store, func(up io.Writer) {
+			_, _ = up.Write(make([]byte, size)) // the error may come only with the result
+		})
 		if !errors.Is(err, errFull) {
 			t.Errorf("%d bytes: got %v, want %v", size, err, errFull)
 		}

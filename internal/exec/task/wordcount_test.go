@@ -1,4 +1,4 @@
-package task
+package task_test
 
 import (
 	"bufio"
@@ -14,6 +14,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/meshnode/meshnode/internal/dataflow/shuffle"
+	"github.com/meshnode/meshnode/internal/exec/task"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -56,7 +57,9 @@ func sumCounts(_ context.Context, in io.Reader, out, log io.Writer) error {
 	return scan.Err()
 }
 
-func wordFuncs() map[string]Func { return map[string]Func{"split": splitWords, "sum": sumCounts} }
+func wordFuncs() map[string]task.Func {
+	return map[string]task.Func{"split": splitWords, "sum": sumCounts}
+}
 
 // wordStages returns the stages of a word count, with a merge tree if there is a combiner.
 func wordStages(splits, partitions int, combine bool) []protocol.Stage {
@@ -111,7 +114,7 @@ func TestWordCount(t *testing.T) {
 		var roots [2]protocol.CID
 		for i, memory := range []int64{0, rapid.Int64Range(1, 300).Draw(t, "memory")} {
 			b := newBlocks()
-			r := NewRunner(Config{Store: b, Inputs: b, Funcs: wordFuncs(), Dir: dir, SortMemory: memory})
+			r := task.NewRunner(task.Config{Store: b, Inputs: b, Funcs: wordFuncs(), Dir: dir, SortMemory: memory})
 			out := runAll(t, r, wordJob(t, b, files, split, partitions, combine))
 			want := countWords(files, partitions)
 			if got := b.read(t, out.Result); got != want || out.Size != int64(len(want)) {
@@ -134,7 +137,7 @@ func TestManyInputs(t *testing.T) {
 		fmt.Fprintf(&file, "w%d\n", i%7)
 	}
 	files := []string{file.String()}
-	r := NewRunner(Config{Store: b, Inputs: b, Funcs: wordFuncs(), Dir: dir, SortMemory: 100})
+	r := task.NewRunner(task.Config{Store: b, Inputs: b, Funcs: wordFuncs(), Dir: dir, SortMemory: 100})
 	m := wordJob(t, b, files, 3, 2, false)
 	if n := m.Stages[0].Tasks; n <= shuffle.MaxFanIn {
 		t.Fatalf("only %d splits", n)
@@ -155,7 +158,7 @@ func TestMapOnly(t *testing.T) {
 		}
 		return err
 	}
-	r := NewRunner(Config{Store: b, Inputs: b, Funcs: map[string]Func{"upper": upper}, Dir: t.TempDir()})
+	r := task.NewRunner(task.Config{Store: b, Inputs: b, Funcs: map[string]task.Func{"upper": upper}, Dir: t.TempDir()})
 	for _, c := range []struct {
 		name  string
 		files []string

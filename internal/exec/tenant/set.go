@@ -12,6 +12,7 @@ import (
 
 	"github.com/meshnode/meshnode/internal/exec/command"
 	"github.com/meshnode/meshnode/internal/exec/sandbox"
+	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
 )
 
@@ -121,7 +122,7 @@ func (s *Set) Confine(r *subprocess.Run, t Tenant, readable ...string) (release 
 	p.Tenant = t.dirName()
 	p.Network = t.Network
 	p.Read = append(p.Read, dir)
-	if _, named := command.LookupEnv(r.Env, command.ProgramVar); named && command.OwnProgram() != "" {
+	if _, named := shellcmd.LookupEnv(r.Env, command.ProgramVar); named && command.OwnProgram() != "" {
 		p.Read = append(p.Read, command.OwnProgram())
 	}
 	p.Sockets = append(p.Sockets, filepath.Join(dir, SocketName))

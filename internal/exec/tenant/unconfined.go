@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"github.com/meshnode/meshnode/internal/exec/command"
+	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
 )
 
@@ -26,8 +27,8 @@ func NewUnconfined(nodeDir string) (*Set, error) {
 // image must not see the keys there, so it gets its tenant's socket.
 func (s *Set) allowForwards(r *subprocess.Run, t Tenant, inImage bool) (release func(), err error) {
 	release = func() {}
-	_, knowsProgram := command.LookupEnv(r.Env, command.ProgramVar)
-	_, knowsDir := command.LookupEnv(r.Env, "MESHNODE_DIR")
+	_, knowsProgram := shellcmd.LookupEnv(r.Env, command.ProgramVar)
+	_, knowsDir := shellcmd.LookupEnv(r.Env, "MESHNODE_DIR")
 	if !knowsProgram || knowsDir {
 		return release, nil
 	}

@@ -66,7 +66,7 @@ func (p *Steps) resolveDependency(ctx context.Context, d sbatch.Dependency) (pro
 		}
 		return "", cause.WithHint(fmt.Errorf("%s: %w", flag, err), "list the jobs with: meshnode job ls")
 	}
-	if st.Kind() == protocol.KindService {
+	if st.Kind().Traits().Replicas {
 		return p.awaitedVersion(ctx, d.Job, st)
 	}
 	if d.Condition == protocol.AfterFailure {

@@ -57,7 +57,7 @@ func (p *Steps) PlanRetry(ctx context.Context, job protocol.CID, o RetryOptions)
 		return RetryPlan{}, err
 	}
 	filter.report(p.Notify)
-	if st.Kind() == protocol.KindScript {
+	if st.Kind().Traits().FiniteScripts() {
 		omitFetched(&spec, job, local, p.Notify)
 	}
 	p.checkReplacements(ctx, spec, st.Require)
@@ -68,7 +68,7 @@ func (p *Steps) PlanRetry(ctx context.Context, job protocol.CID, o RetryOptions)
 		}
 		spec.After = append(spec.After, awaited)
 	}
-	return RetryPlan{Job: job, Spec: spec, IsScript: st.Kind() == protocol.KindScript}, nil
+	return RetryPlan{Job: job, Spec: spec, IsScript: st.Kind().Traits().FiniteScripts()}, nil
 }
 
 // SubmitRetry uploads the files of a retry, and submits it.

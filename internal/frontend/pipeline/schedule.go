@@ -81,7 +81,7 @@ func (d *Description) resolveStart(now time.Time) (err error) {
 
 // checkAwaitedFailure refuses to wait for a schedule's failure, which would be noticed only after its last run.
 func checkAwaitedFailure(awaited api.JobStatus, name string) error {
-	if awaited.Kind() != protocol.KindSchedule {
+	if !awaited.Kind().Traits().Repeats {
 		return nil
 	}
 	return cause.WithHint(fmt.Errorf("--after-failure: job %s is a schedule, which a failed run does not end", name),

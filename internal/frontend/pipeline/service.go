@@ -36,7 +36,7 @@ func isRequestPath(text string) bool {
 
 // checkServiceSupport refuses a service before its files are stored, if the node has no services.
 func (p *Steps) checkServiceSupport(ctx context.Context, spec *api.JobSpec) error {
-	if spec.Kind() != protocol.KindService {
+	if !spec.Kind().Traits().Replicas {
 		return nil
 	}
 	return p.Node.CheckServices(ctx)
@@ -44,7 +44,7 @@ func (p *Steps) checkServiceSupport(ctx context.Context, spec *api.JobSpec) erro
 
 // linkVersions makes an update replace the service that has its name. It warns if that was probably forgotten.
 func (p *Steps) linkVersions(ctx context.Context, spec *api.JobSpec, update bool) error {
-	if spec.Kind() != protocol.KindService {
+	if !spec.Kind().Traits().Replicas {
 		return nil
 	}
 	finding, cancel := context.WithCancel(ctx)
@@ -80,7 +80,7 @@ func (p *Steps) findUnshared(ctx context.Context, name string) (api.RunningTask,
 		return api.RunningTask{}, err
 	}
 	st, err := p.Node.JobStatus(ctx, job)
-	return api.RunningTask{Job: job, Name: st.Name, Service: st.Kind() == protocol.KindService}, err
+	return api.RunningTask{Job: job, Name: st.Name, Service: st.Kind().Traits().Replicas}, err
 }
 
 // updateNotices names the versions that serve during an update, and what the update drops. The newest version may
@@ -91,7 +91,7 @@ func (p *Steps) updateNotices(ctx context.Context, update *api.JobSpec) (notices
 	versions := slices.Clone(update.Service.Replaces)
 	for i := 0; i < len(versions); i++ {
 		st, err := p.Node.JobStatus(ctx, versions[i])
-		if err != nil || st.Kind() != protocol.KindService || st.State.Ended() {
+		if err != nil || !st.Kind().Traits().Replicas || st.State.Ended() {
 			continue
 		}
 		if i == 0 { // it lists all earlier versions
@@ -146,7 +146,7 @@ func (p *Steps) awaitedVersion(ctx context.Context, written string, found api.Jo
 		case errors.Is(err, api.ErrUnknownJob):
 		case err != nil:
 			return "", fmt.Errorf("looking up an earlier version of service %s: %w", written, err)
-		case st.Kind() == protocol.KindService && !st.State.Ended():
+		case st.Kind().Traits().Replicas && !st.State.Ended():
 			return job, nil
 		}
 	}

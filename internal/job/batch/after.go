@@ -202,8 +202,13 @@ func (s *Service) remainingDependencies(ctx context.Context, j *job) (after, gon
 	return after, gone
 }
 
+// Leftovers fetches what the workers of a job have kept; see leftover.Service.
+type Leftovers interface {
+	Fetch(ctx context.Context, st protocol.JobState, workers []peer.ID, w io.Writer) error
+}
+
 // FetchLeftovers writes reports with the files that a job's scripts did not return to w.
-func (s *Service) FetchLeftovers(ctx context.Context, id protocol.CID, w io.Writer) error {
+func (s *Service) FetchLeftovers(ctx context.Context, id protocol.CID, from Leftovers, w io.Writer) error {
 	j, err := s.open(ctx, id)
 	if err != nil {
 		return err
@@ -215,5 +220,5 @@ func (s *Service) FetchLeftovers(ctx context.Context, id protocol.CID, w io.Writ
 			workers = append(workers, r.Worker)
 		}
 	}
-	return s.Leftovers.Fetch(ctx, j.state, workers, w)
+	return from.Fetch(ctx, j.state, workers, w)
 }

@@ -26,7 +26,6 @@ import (
 	"github.com/meshnode/meshnode/internal/ipld/dag"
 	"github.com/meshnode/meshnode/internal/job/client"
 	"github.com/meshnode/meshnode/internal/job/jobquery"
-	"github.com/meshnode/meshnode/internal/job/leftover"
 	"github.com/meshnode/meshnode/internal/job/submit"
 	"github.com/meshnode/meshnode/internal/net/cluster"
 	"github.com/meshnode/meshnode/protocol"
@@ -77,7 +76,6 @@ type Service struct {
 	Jobs         Jobs
 	Coordinators Coordinators
 	Checkpoints  Checkpoints
-	Leftovers    *leftover.Service
 	Submitter    *submit.Service
 	Logger       *slog.Logger
 }

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/meshnode/meshnode/internal/base/lifetime"
-	"github.com/meshnode/meshnode/internal/exec/command"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 	"github.com/meshnode/meshnode/internal/exec/task"
 	"github.com/meshnode/meshnode/internal/exec/workspace"
@@ -51,7 +50,7 @@ func (b borrowed) Restore(ctx context.Context, _ task.Work, to *workspace.Source
 }
 
 // warnOfWrites takes the place of the watch if the first rank's node gathers no parts.
-func (p *Part) warnOfWrites(ctx context.Context, start command.ScriptStart) {
+func (p *Part) warnOfWrites(ctx context.Context, start workspace.ScriptStart) {
 	dir, err := openScriptDir(start, p.versions)
 	if err != nil {
 		return // the script cannot write to it either

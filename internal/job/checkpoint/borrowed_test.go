@@ -6,7 +6,6 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/meshnode/meshnode/internal/exec/command"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 	"github.com/meshnode/meshnode/internal/exec/workspace"
 	"github.com/meshnode/meshnode/internal/job/jobtest"
@@ -44,12 +43,12 @@ func TestOtherRanksBorrowOnlyTheState(t *testing.T) {
 
 		ended, cancel := context.WithCancel(t.Context())
 		cancel()
-		v.Watch(ended, command.ScriptStart{Dir: other.dir})
+		v.Watch(ended, workspace.ScriptStart{Dir: other.dir})
 		if warnings != 0 {
 			t.Error("warned of a rank that has only read its checkpoint")
 		}
 		other.checkpoint("its own")
-		v.Watch(ended, command.ScriptStart{Dir: other.dir})
+		v.Watch(ended, workspace.ScriptStart{Dir: other.dir})
 		if warnings != 1 {
 			t.Error("did not warn of a rank that has written a checkpoint")
 		}

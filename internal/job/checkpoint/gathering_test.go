@@ -11,7 +11,6 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/internal/base/lifetime"
-	"github.com/meshnode/meshnode/internal/exec/command"
 	"github.com/meshnode/meshnode/internal/exec/task"
 	"github.com/meshnode/meshnode/internal/exec/workspace"
 	"github.com/meshnode/meshnode/internal/job/jobtest"
@@ -44,7 +43,7 @@ func (f *fixture) startRanks() (*Gathering, []playedRank) {
 	g := ranks[0].Gather(t.Context(), []peer.ID{f.ID(0), f.ID(1)}, func(rank int, change uint64) { ranks[rank].Ask(change) })
 	ranks[1].Connect(func(r Report) { g.Hear(1, r) })
 	for i, r := range ranks {
-		start := command.ScriptStart{Dir: r.top, OwnDir: "d", Flush: flushed}
+		start := workspace.ScriptStart{Dir: r.top, OwnDir: "d", Flush: flushed}
 		ranks[i].stop = lifetime.Start(t.Context(), func(ctx context.Context) { r.Watch(ctx, start) })
 	}
 	return g, ranks
@@ -104,7 +103,7 @@ func TestLastCheckpointOfRanks(t *testing.T) {
 				write(c.last)
 				for i, r := range ranks {
 					if i == 0 || !c.secondLost {
-						r.Finish(t.Context(), false, command.ScriptExit{Intact: true})
+						r.Finish(t.Context(), false, workspace.ScriptExit{Intact: true})
 					}
 					g.Leave(i)
 				}

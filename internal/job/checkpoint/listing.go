@@ -14,7 +14,6 @@ import (
 
 	"github.com/meshnode/meshnode/internal/base/sorting"
 	"github.com/meshnode/meshnode/internal/data/fileset"
-	"github.com/meshnode/meshnode/internal/exec/command"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 	"github.com/meshnode/meshnode/internal/exec/workspace"
 	"github.com/meshnode/meshnode/internal/sys/filetree"
@@ -96,7 +95,7 @@ func (l listing) size() (n int64) {
 // scriptDir is the directory of a running script.
 type scriptDir struct {
 	*os.Root
-	command.ScriptStart
+	workspace.ScriptStart
 	physical string // Dir without symbolic links, as the script's getcwd returns it
 	inputs   map[string]*inputDir
 	edits    inputEdits
@@ -104,7 +103,7 @@ type scriptDir struct {
 }
 
 // openScriptDir opens a directory. It takes over the versions of the restored files, which may be nil.
-func openScriptDir(start command.ScriptStart, restored versions) (*scriptDir, error) {
+func openScriptDir(start workspace.ScriptStart, restored versions) (*scriptDir, error) {
 	physical, err := filepath.EvalSymlinks(start.Dir)
 	if err != nil {
 		return nil, err

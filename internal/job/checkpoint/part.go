@@ -5,7 +5,7 @@ import (
 	"errors"
 	"time"
 
-	"github.com/meshnode/meshnode/internal/exec/command"
+	"github.com/meshnode/meshnode/internal/exec/workspace"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -58,7 +58,7 @@ func (p *Part) Release() {
 }
 
 // Watch implements task.Checkpointer.
-func (p *Part) Watch(ctx context.Context, start command.ScriptStart) {
+func (p *Part) Watch(ctx context.Context, start workspace.ScriptStart) {
 	switch {
 	case p.report == nil:
 		p.warnOfWrites(ctx, start)
@@ -162,7 +162,7 @@ func (p *Part) keep(_ context.Context, root protocol.CID) error {
 }
 
 // Finish implements task.Checkpointer. It also stores the part of a rank that has succeeded, because others may fail.
-func (p *Part) Finish(ctx context.Context, terminated bool, exit command.ScriptExit) {
+func (p *Part) Finish(ctx context.Context, terminated bool, exit workspace.ScriptExit) {
 	if p.dir == nil {
 		return
 	}

@@ -7,14 +7,13 @@ import (
 	"testing"
 	"time"
 
-	"pgregory.net/rapid"
-
 	"github.com/libp2p/go-libp2p/core/peer"
+	"pgregory.net/rapid"
 
 	"github.com/meshnode/meshnode/internal/base/lifetime"
 	"github.com/meshnode/meshnode/internal/data/fileset"
-	"github.com/meshnode/meshnode/internal/exec/command"
 	"github.com/meshnode/meshnode/internal/exec/task"
+	"github.com/meshnode/meshnode/internal/exec/workspace"
 	"github.com/meshnode/meshnode/internal/job/jobtest"
 	"github.com/meshnode/meshnode/internal/net/cluster/clustertest"
 	_ "github.com/meshnode/meshnode/internal/testkit/needs/needstest"
@@ -42,7 +41,7 @@ func (s *script) steps(texts ...string) {
 func (f *fixture) live(s *script, holder int) {
 	f.t.Helper()
 	s.saver.dir.Close() // Watch opens it again
-	start := command.ScriptStart{Dir: s.dir, Returns: s.saver.dir.Returns, Flush: flushed}
+	start := workspace.ScriptStart{Dir: s.dir, Returns: s.saver.dir.Returns, Flush: flushed}
 	stop := lifetime.Start(f.t.Context(), func(ctx context.Context) { s.Watch(ctx, start) })
 	defer stop()
 	f.await("the live run has the newest record", func() bool {

@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/meshnode/meshnode/internal/exec/command"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage"
@@ -20,7 +19,7 @@ func (s *Service) Report(ctx context.Context, root protocol.CID, e *shellcmd.Com
 		return err
 	}
 	files := c.view(0)
-	saved := command.SavedFiles{Removed: slices.Sorted(slices.Values(c.removed))}
+	saved := shellcmd.SavedFiles{Removed: slices.Sorted(slices.Values(c.removed))}
 	saved.Open = func(name string) (io.Reader, error) {
 		if files[name].Size == 0 {
 			return strings.NewReader(""), nil

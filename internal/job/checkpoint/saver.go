@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"github.com/meshnode/meshnode/internal/base/lifetime"
-	"github.com/meshnode/meshnode/internal/exec/command"
+	"github.com/meshnode/meshnode/internal/core/task/program"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
-	"github.com/meshnode/meshnode/internal/exec/subprocess"
+	"github.com/meshnode/meshnode/internal/exec/workspace"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -93,7 +93,7 @@ func (v *saver) Close() {
 }
 
 // Watch implements task.Checkpointer.
-func (v *saver) Watch(ctx context.Context, start command.ScriptStart) {
+func (v *saver) Watch(ctx context.Context, start workspace.ScriptStart) {
 	defer v.startDefending(ctx)()
 	v.watch(ctx, start, func(observed error) (bool, error) {
 		if observed != nil && !errors.Is(observed, errBusy) {
@@ -108,7 +108,7 @@ func (v *saver) startDefending(ctx context.Context) (stop func()) {
 }
 
 // watch observes the checkpoint until ctx is done, and calls advance with the result of each observation.
-func (v *saver) watch(ctx context.Context, start command.ScriptStart, advance func(observed error) (committed bool, err error)) {
+func (v *saver) watch(ctx context.Context, start workspace.ScriptStart, advance func(observed error) (committed bool, err error)) {
 	dir, err := openScriptDir(start, v.versions)
 	if err != nil {
 		v.note("warning: checkpoints cannot be saved: " + err.Error())
@@ -141,7 +141,7 @@ func (v *saver) watch(ctx context.Context, start command.ScriptStart, advance fu
 func (v *saver) isResting() bool { return v.stored != nil && v.pace.isResting(time.Now()) }
 
 // observe captures a new checkpoint, or checks whether the pending one has settled.
-func (v *saver) observe(ctx context.Context, flush subprocess.Flush) error {
+func (v *saver) observe(ctx context.Context, flush program.Flush) error {
 	for _, c := range []*capture{v.pending, v.stagedCapture()} {
 		if c != nil && (c.settled.IsZero() || time.Since(c.settled) < confirmAfter) {
 			c.stdoutAfter = v.spool.size()
@@ -182,7 +182,7 @@ func (v *saver) observe(ctx context.Context, flush subprocess.Flush) error {
 
 // capture notes the outputs and the standard output that belong to a checkpoint. They include all that the script had
 // printed before it wrote that checkpoint, unless stdoutLacks is set.
-func (v *saver) capture(ctx context.Context, flush subprocess.Flush, state listing, temporary bool) (*capture, error) {
+func (v *saver) capture(ctx context.Context, flush program.Flush, state listing, temporary bool) (*capture, error) {
 	if v.dir.HasLogFiles { // other files must not wait, because the script may soon write more to them
 		if _, err := flush(ctx); err != nil {
 			return nil, err
@@ -203,7 +203,7 @@ func (v *saver) capture(ctx context.Context, flush subprocess.Flush, state listi
 	return c, nil
 }
 
-// flushed is the subprocess.Flush of a script that has exited, whose output has all arrived.
+// flushed is the program.Flush of a script that has exited, whose output has all arrived.
 func flushed(context.Context) (whole bool, err error) { return true, nil }
 
 func (v *saver) stagedCapture() *capture {
@@ -351,14 +351,14 @@ func (v *saver) Withdraw(ctx context.Context) {
 
 // Finish implements task.Checkpointer. A checkpoint counts if it was complete while the script was alive,
 // or if the script wrote it and was not killed.
-func (v *saver) Finish(ctx context.Context, terminated bool, exit command.ScriptExit) {
+func (v *saver) Finish(ctx context.Context, terminated bool, exit workspace.ScriptExit) {
 	if v.dir != nil && !exit.Succeeded {
 		v.saveLast(ctx, terminated, exit)
 	}
 }
 
 // saveLast does the work of Finish, and reports whether the checkpoint that the script has left is saved.
-func (v *saver) saveLast(ctx context.Context, terminated bool, exit command.ScriptExit) bool {
+func (v *saver) saveLast(ctx context.Context, terminated bool, exit workspace.ScriptExit) bool {
 	exitedByItself := exit.Intact && exit.Since.IsZero()
 	if !terminated && !exitedByItself { // the staged checkpoint may have been closed by its writer's death
 		v.unstage()

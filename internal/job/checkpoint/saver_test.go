@@ -15,9 +15,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/meshnode/meshnode/internal/exec/command"
+	"github.com/meshnode/meshnode/internal/core/task/program"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
-	"github.com/meshnode/meshnode/internal/exec/subprocess"
+	"github.com/meshnode/meshnode/internal/exec/workspace"
 	"github.com/meshnode/meshnode/internal/job/jobtest"
 	"github.com/meshnode/meshnode/internal/net/cluster/clustertest"
 	"github.com/meshnode/meshnode/internal/sys/disk"
@@ -59,7 +59,7 @@ func (s *script) row(text string) {
 // look does what Watch does until a checkpoint has settled, if it can.
 func (s *script) look() error { return s.lookWith(flushed) }
 
-func (s *script) lookWith(flush subprocess.Flush) (err error) {
+func (s *script) lookWith(flush program.Flush) (err error) {
 	for range 2 {
 		err = s.observe(s.t.Context(), flush)
 		time.Sleep(quietUnknown)
@@ -67,7 +67,7 @@ func (s *script) lookWith(flush subprocess.Flush) (err error) {
 	return err
 }
 
-func (s *script) terminate() { s.Finish(s.t.Context(), true, command.ScriptExit{}) }
+func (s *script) terminate() { s.Finish(s.t.Context(), true, workspace.ScriptExit{}) }
 
 func (s *script) want(checkpoint, rows string, warns bool) {
 	s.t.Helper()
@@ -264,7 +264,7 @@ func TestCheckpointAroundASignalOfTheMachine(t *testing.T) {
 				info, err := os.Stat(s.path(state))
 				jobtest.Must(s.t, err)
 				noticed := disk.ChangeTime(info).Add(time.Millisecond)
-				s.Finish(s.t.Context(), false, command.ScriptExit{Intact: true, Since: noticed, Handled: c.handled})
+				s.Finish(s.t.Context(), false, workspace.ScriptExit{Intact: true, Since: noticed, Handled: c.handled})
 			}, func(s *script) { s.want(c.want, "", false) })
 		})
 	}
@@ -296,7 +296,7 @@ func TestOpenFileAtSIGTERM(t *testing.T) {
 				filetree.AwaitTick()
 				s.write(c.handlerWrites...)
 				jobtest.Must(s.t, f.Close())
-				s.Finish(s.t.Context(), true, command.ScriptExit{Intact: true, Since: signaled})
+				s.Finish(s.t.Context(), true, workspace.ScriptExit{Intact: true, Since: signaled})
 			}, func(s *script) {
 				if got := s.read("d/step"); got != c.want || s.root.Defined() != (c.want != "") {
 					s.t.Errorf("restored %v, want %q", s.saved, c.want)

@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/meshnode/meshnode/internal/base/lifetime"
-	"github.com/meshnode/meshnode/internal/exec/command"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 	"github.com/meshnode/meshnode/internal/exec/task"
 	"github.com/meshnode/meshnode/internal/exec/workspace"
@@ -108,7 +107,7 @@ func (f *fixture) start(member int) (*script, error) {
 	s := &script{v.(*saver), f.t, dir.Path(), source.Warnings}
 	done, cancel := context.WithCancel(f.t.Context())
 	cancel()
-	v.Watch(done, command.ScriptStart{Dir: s.dir, Returns: []shellcmd.Return{{Base: "rows"}}}) // only opens the directory
+	v.Watch(done, workspace.ScriptStart{Dir: s.dir, Returns: []shellcmd.Return{{Base: "rows"}}}) // only opens the directory
 	return s, nil
 }
 
@@ -123,7 +122,7 @@ func (s *script) checkpoint(text string) {
 }
 
 // exit lets the script fail by itself.
-func (s *script) exit() { s.Finish(s.t.Context(), false, command.ScriptExit{Intact: true}) }
+func (s *script) exit() { s.Finish(s.t.Context(), false, workspace.ScriptExit{Intact: true}) }
 
 // run starts the script on a member. It returns the restored state, and saves the next ones.
 func (f *fixture) run(member int, next ...string) (restored string, err error) {

@@ -21,7 +21,6 @@ import (
 
 	"github.com/meshnode/meshnode/internal/base/lifetime"
 	"github.com/meshnode/meshnode/internal/data/replica"
-	"github.com/meshnode/meshnode/internal/exec/attach"
 	"github.com/meshnode/meshnode/internal/exec/task"
 	"github.com/meshnode/meshnode/internal/job/executor"
 	"github.com/meshnode/meshnode/internal/job/jobkey"
@@ -39,8 +38,7 @@ type Repair interface {
 	Forget(job protocol.CID)
 }
 
-// Config holds the dependencies of an Engine. Every field but Access, Ranks, Connections, Sent, Lies, AwaitWake
-// and Ended is required.
+// Config holds the dependencies of an Engine. Every field but Lies, AwaitWake and Ended is required.
 type Config struct {
 	Cluster  *cluster.Cluster
 	Store    *storage.Store
@@ -54,13 +52,6 @@ type Config struct {
 	Logger   *slog.Logger
 	// DiskFull is called when the disk becomes full. It must not block.
 	DiskFull func()
-	// Access is as in executor.Config.
-	Access func(job protocol.CID, m *protocol.Manifest, k protocol.Key) *attach.Config
-	// Ranks is as in executor.Config.
-	Ranks func(context.Context, task.Work) (task.Output, error)
-	// Connections and Sent are as in service.Host. They are required together with Access.
-	Connections func(job protocol.CID, k protocol.Key) int
-	Sent        func(job protocol.CID, k protocol.Key) (bytes, answers int64)
 	// Lies is the share of runs that return a wrong result, for tests of voting.
 	Lies float64
 	// AwaitWake is called before each step of the loop. A test blocks in it to imitate a suspended machine.

@@ -80,10 +80,10 @@ func newLoop(d *deps) *loop {
 	l.heartbeater = heartbeater{deps: d, loop: l}
 	l.writer = ledgerWriter{deps: d}
 	l.spans = spanRunner{deps: d, loop: l, running: map[jobTask]*startedTask{}}
-	l.spans.replicas = &service.Host{Connections: d.Connections, Sent: d.Sent}
+	l.spans.replicas = &service.Host{}
 	l.spans.executor = executor.New(executor.Config{
 		Cluster: d.Cluster, Store: d.Store, Replicas: d.Replicas, Runner: d.Runner, Memos: d.Memos,
-		Reporter: &l.spans, Group: d.Group, Logger: d.Logger, Access: l.spans.accessTo, Ranks: d.Ranks, Lies: d.Lies,
+		Reporter: &l.spans, Group: d.Group, Logger: d.Logger, Lies: d.Lies,
 	})
 	for _, entry := range d.archive.Entries() {
 		if d.Cluster.IsLocal(entry.Region) {

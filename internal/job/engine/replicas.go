@@ -4,7 +4,6 @@ import (
 	"context"
 	"time"
 
-	"github.com/meshnode/meshnode/internal/exec/attach"
 	"github.com/meshnode/meshnode/internal/exec/task"
 	"github.com/meshnode/meshnode/internal/job/executor"
 	"github.com/meshnode/meshnode/internal/job/service"
@@ -12,13 +11,11 @@ import (
 	"github.com/meshnode/meshnode/scheduler"
 )
 
-// accessTo returns the way into a script, through which a replica is also checked.
-func (sr *spanRunner) accessTo(job protocol.CID, m *protocol.Manifest, k protocol.Key, note func(text string)) *attach.Config {
-	if sr.Access == nil {
-		return nil
-	}
-	return sr.replicas.Attach(job, k, sr.Access(job, m, k), note)
-}
+// ReplicaHost returns what supervises the replicas that run on this node.
+func (e *Engine) ReplicaHost() *service.Host { return e.loop.spans.replicas }
+
+// AddHook makes a hook surround each run of a task, inside the hooks that were added before. It must precede Run.
+func (e *Engine) AddHook(h task.Hook) { e.loop.spans.executor.AddHook(h) }
 
 // superviseReplica checks a task that is about to run, if it is a replica. The task is canceled when it is
 // unhealthy or has drained.

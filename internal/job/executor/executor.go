@@ -20,7 +20,6 @@ import (
 
 	"github.com/meshnode/meshnode/internal/base/lifetime"
 	"github.com/meshnode/meshnode/internal/data/replica"
-	"github.com/meshnode/meshnode/internal/exec/attach"
 	"github.com/meshnode/meshnode/internal/exec/crash"
 	"github.com/meshnode/meshnode/internal/exec/task"
 	"github.com/meshnode/meshnode/internal/job/ledger"
@@ -55,7 +54,7 @@ type Reporter interface {
 	ReportFailure(ctx context.Context, job protocol.CID, run *protocol.Failure)
 }
 
-// Config holds the dependencies of an Executor. Every field but Access, Ranks and Lies is required.
+// Config holds the dependencies of an Executor. Every field but Lies is required.
 type Config struct {
 	Cluster  *cluster.Cluster
 	Store    *storage.Store
@@ -65,11 +64,6 @@ type Config struct {
 	Reporter Reporter
 	Group    *lifetime.Group
 	Logger   *slog.Logger
-	// Access returns the way into a script. If it is nil, scripts cannot be entered. The function note
-	// adds a line to the script's live streams.
-	Access func(job protocol.CID, m *protocol.Manifest, k protocol.Key, note func(text string)) *attach.Config
-	// Ranks takes the place of Runner.Run for a script on several nodes. If it is nil, those fail.
-	Ranks func(context.Context, task.Work) (task.Output, error)
 	// Lies is the share of runs that return a wrong result, for tests of voting.
 	Lies float64
 }
@@ -84,6 +78,7 @@ type Executor struct {
 	Outputs livelog.Outputs // of the running scripts
 
 	id         peer.ID
+	hooks      []task.Hook
 	finished   chan []Outcome
 	prefetches *semaphore.Weighted
 }
@@ -225,19 +220,24 @@ func (x *Executor) Run(ctx context.Context, w task.Work) Outcome {
 	return o
 }
 
-// run runs a task on this node, or as the first of its ranks.
+// run runs a task on this node.
 func (x *Executor) run(ctx context.Context, w task.Work) (task.Output, error) {
 	ctx = SpareSubmitter(ctx, &w)
-	joinsReports := len(w.Manifest.Stages[w.Task.Stage].Steps) == 0
-	switch {
-	case w.GivenUp != "":
+	if w.GivenUp != "" {
 		return task.Output{}, &task.Failed{Kind: protocol.FailTrap, Text: w.GivenUp, Last: true}
-	case w.Manifest.Ranks.Nodes == 0 || joinsReports:
-		return x.Runner.Run(ctx, w)
-	case x.Ranks == nil:
-		return task.Output{}, errors.New("this node cannot run a script on several nodes")
 	}
-	return x.Ranks(ctx, w)
+	return x.through(ctx, w, x.hooks)
+}
+
+// AddHook makes a hook surround each run, inside the hooks that were added before. It must precede the first run.
+func (x *Executor) AddHook(h task.Hook) { x.hooks = append(x.hooks, h) }
+
+// through runs a task inside some hooks.
+func (x *Executor) through(ctx context.Context, w task.Work, hooks []task.Hook) (task.Output, error) {
+	if len(hooks) == 0 {
+		return x.Runner.Run(ctx, w)
+	}
+	return hooks[0](ctx, w, func(ctx context.Context, w task.Work) (task.Output, error) { return x.through(ctx, w, hooks[1:]) })
 }
 
 // storeReport makes sure that a script's report is in the store, where it is needed if the run is canceled
@@ -274,9 +274,6 @@ func (x *Executor) prepareScript(w *task.Work) (release func(hasResult bool)) {
 		return func(bool) {}
 	}
 	w.Run = max(1, rand.Uint64())
-	if x.Access != nil {
-		w.Access = x.Access(w.Job, w.Manifest, w.Task, w.Note)
-	}
 	live := x.Outputs.Begin(w.Job, w.Task)
 	w.LiveOutput = live
 	return func(hasResult bool) {

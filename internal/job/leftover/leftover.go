@@ -85,7 +85,7 @@ type Config struct {
 	Lookup func(ctx context.Context, job protocol.CID) (protocol.JobState, error)
 }
 
-// Service keeps the leftovers of a node. It implements task.Leftovers.
+// Service keeps the leftovers of a node. It implements scriptrun.Leftovers.
 type Service struct {
 	cfg Config
 	mu  sync.Mutex // held while reports are added or evicted
@@ -98,7 +98,7 @@ func New(cfg Config) *Service {
 	return s
 }
 
-// Prepare implements task.Leftovers. A job with secrets keeps nothing, because any file may hold one.
+// Prepare implements scriptrun.Leftovers. A job with secrets keeps nothing, because any file may hold one.
 func (s *Service) Prepare(w task.Work) (to command.Leftovers, done func()) {
 	if w.Manifest.Secrets.HasCredentials() || os.MkdirAll(s.cfg.Dir, 0o700) != nil {
 		return to, func() {}

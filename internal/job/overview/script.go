@@ -26,7 +26,7 @@ const (
 
 // IsOneScript reports whether a job is a single script. Its count of tasks says nothing about its progress.
 func IsOneScript(j api.JobStatus) bool {
-	return j.Kind() == protocol.KindScript && j.Commands && j.Parts == 1
+	return j.Kind().Traits().FiniteScripts() && j.Commands && j.Parts == 1
 }
 
 // Phase says what a single script is doing. It is empty once the job has ended. The caller must escape it.

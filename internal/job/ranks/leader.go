@@ -15,10 +15,11 @@ import (
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
 	"github.com/meshnode/meshnode/internal/exec/task"
+	"github.com/meshnode/meshnode/internal/feature/commands/scriptrun"
 	"github.com/meshnode/meshnode/protocol"
 )
 
-// leader runs the attempts of a task on one set of seats. It implements task.Rank.
+// leader runs the attempts of a task on one set of seats. It implements scriptrun.Rank.
 type leader struct {
 	*Service
 	work     task.Work
@@ -43,8 +44,7 @@ func (s *Service) Lead(ctx context.Context, w task.Work) (task.Output, error) {
 	if rank, err := l.connect(ctx); err != nil {
 		return task.Output{}, l.restart(ctx, w.Note, fmt.Sprintf("%s is out of reach: %v", l.describe(rank), err))
 	}
-	w.Rank = l
-	out, err := s.Run(ctx, w)
+	out, err := s.Run(scriptrun.WithRank(ctx, l, nil), w)
 	if failed, ok := errors.AsType[*task.Failed](err); ok {
 		failed.Rank = l.failedOn
 	}
@@ -100,8 +100,8 @@ func (l *leader) restart(ctx context.Context, note func(string), why string) err
 	return ctx.Err()
 }
 
-// Run implements task.Rank.
-func (l *leader) Run(ctx context.Context, p task.Prepared) (subprocess.Report, error) {
+// Run implements scriptrun.Rank.
+func (l *leader) Run(ctx context.Context, p scriptrun.Prepared) (subprocess.Report, error) {
 	e, run, err := readCommand(p.Run)
 	if err != nil {
 		return subprocess.Report{}, err
@@ -126,7 +126,7 @@ func (l *leader) Run(ctx context.Context, p task.Prepared) (subprocess.Report, e
 }
 
 // seatFirst returns a link to a seat that runs the first rank. Stop returns when its processes are gone.
-func (l *leader) seatFirst(ctx context.Context, p task.Prepared) (_ *link, stop func()) {
+func (l *leader) seatFirst(ctx context.Context, p scriptrun.Prepared) (_ *link, stop func()) {
 	near, far := net.Pipe()
 	st := &seat{Service: l.Service, request: l.request, leader: l.nodes[0], link: newLink(far), work: l.work}
 	st.execute = func(ctx context.Context, r *rank) error {

@@ -27,7 +27,9 @@ import (
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
 	"github.com/meshnode/meshnode/internal/exec/subprocess/subprocesstest"
 	"github.com/meshnode/meshnode/internal/exec/task"
+	"github.com/meshnode/meshnode/internal/exec/workspace"
 	"github.com/meshnode/meshnode/internal/feature/access/sshserver"
+	"github.com/meshnode/meshnode/internal/feature/commands/scriptrun"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -169,10 +171,11 @@ func (n *node) run(ctx context.Context, w task.Work) (task.Output, error) {
 	if n.fault != nil {
 		return task.Output{}, n.fault
 	}
+	rank, _ := scriptrun.RankOf(ctx)
 	for try := 1; ; try++ {
 		var report bytes.Buffer
-		setup := command.Setup{Access: w.Access, Script: &command.Script{Observer: noObserver{}}}
-		ran, err := w.Rank.Run(ctx, task.Prepared{
+		setup := command.Setup{Access: scriptrun.AccessOf(ctx), Script: &command.Script{Observer: noObserver{}}}
+		ran, err := rank.Run(ctx, scriptrun.Prepared{
 			Start: m.pool.Run, Checkpoint: m.restored, Note: w.Note,
 			Run: subprocess.Run{
 				Program: command.Batch{Setup: setup, Inline: shellcmd.Append(nil, &m.command)},
@@ -294,9 +297,9 @@ func (noNetwork) Close()                 {}
 
 type noObserver struct{}
 
-func (noObserver) Starting(command.ScriptStart) {}
-func (noObserver) Ending(bool)                  {}
-func (noObserver) Exited(command.ScriptExit)    {}
+func (noObserver) Starting(workspace.ScriptStart) {}
+func (noObserver) Ending(bool)                    {}
+func (noObserver) Exited(workspace.ScriptExit)    {}
 
 func wantText(t *testing.T, what, text string, parts ...string) {
 	t.Helper()

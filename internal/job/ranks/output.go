@@ -9,6 +9,7 @@ import (
 	"sync"
 
 	"github.com/meshnode/meshnode/internal/base/stream"
+	"github.com/meshnode/meshnode/internal/core/task/program"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
 	"github.com/meshnode/meshnode/protocol"
@@ -38,7 +39,7 @@ type output struct {
 }
 
 func newOutput(run subprocess.Run, e *shellcmd.Command, note func(string)) *output {
-	log := stream.NewHeadTail(subprocess.WithDefaults(run.Limits).Log)
+	log := stream.NewHeadTail(program.WithDefaults(run.Limits).Log)
 	return &output{
 		report: shellcmd.NewReportWriter(run.Out), log: log, note: note, secrets: run.Redact, notes: map[string]bool{},
 		transcript: &shellcmd.Transcript{W: io.MultiWriter(log, cmp.Or(run.Err, io.Discard)), Command: e.Command},

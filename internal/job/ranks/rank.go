@@ -17,11 +17,13 @@ import (
 	"github.com/meshnode/meshnode/internal/exec/ranknet"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
 	"github.com/meshnode/meshnode/internal/exec/task"
+	"github.com/meshnode/meshnode/internal/exec/workspace"
+	"github.com/meshnode/meshnode/internal/feature/commands/scriptrun"
 	"github.com/meshnode/meshnode/internal/job/checkpoint"
 	"github.com/meshnode/meshnode/protocol"
 )
 
-// rank is this node's part of one attempt. It implements task.Rank. Its network lasts until close, because the
+// rank is this node's part of one attempt. It implements scriptrun.Rank. Its network lasts until close, because the
 // kernel may still hold its last bytes for the other ranks.
 type rank struct {
 	seat    *seat
@@ -85,8 +87,8 @@ func faultOf(err error) *fault {
 	return f
 }
 
-// Run implements task.Rank. The script's report and its failure go to the leader, so the result has neither.
-func (r *rank) Run(ctx context.Context, p task.Prepared) (none subprocess.Report, err error) {
+// Run implements scriptrun.Rank. The script's report and its failure go to the leader, so the result has neither.
+func (r *rank) Run(ctx context.Context, p scriptrun.Prepared) (none subprocess.Report, err error) {
 	run, err := r.prepare(p.Run)
 	if err != nil {
 		return none, err
@@ -266,7 +268,7 @@ func (o observer) Ending(terminated bool) {
 	o.ScriptObserver.Ending(terminated)
 }
 
-func (o observer) Exited(exit command.ScriptExit) {
+func (o observer) Exited(exit workspace.ScriptExit) {
 	o.rank.noteEnd()
 	o.ScriptObserver.Exited(exit)
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/meshnode/meshnode/internal/base/frame"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 	"github.com/meshnode/meshnode/internal/exec/task"
+	"github.com/meshnode/meshnode/internal/feature/commands/scriptrun"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -80,9 +81,8 @@ func isNodeName(text string) bool {
 // runTask runs a rank like any script. Its output goes to the leader, so the task itself has none.
 func (st *seat) runTask(ctx context.Context, r *rank) error {
 	w := st.work
-	w.Rank = r
-	w.Checkpoints = st.Borrow(r.table.Checkpoint, r.table.Rank)
-	w.Access = st.Access.AttachRank(w.Job, w.Manifest, w.Task, r.table.Rank)
+	ctx = scriptrun.WithRank(ctx, r, st.Borrow(r.table.Checkpoint, r.table.Rank))
+	ctx = scriptrun.WithAccess(ctx, st.Access.AttachRank(w.Job, w.Manifest, w.Task, r.table.Rank))
 	w.LiveOutput = shellcmd.NewLiveParser(shellcmd.LiveSink{Note: func(line string) { st.link.send(frameNote, []byte(line)) }})
 	_, err := st.Run(ctx, w)
 	return err

@@ -1,5 +1,4 @@
-// Package rowgroups divides Parquet inputs into splits of whole row groups, and CSV inputs by the
-// dialect of their reader.
+// Package rowgroups divides Parquet inputs into splits of whole row groups, and reads those splits.
 //
 // It reads the footer of every Parquet file when a job is submitted, so a truncated file or a schema that
 // differs is refused before any task runs. Its functions are safe for concurrent use.
@@ -8,7 +7,6 @@ package rowgroups
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"path"
@@ -16,7 +14,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/fanout"
 	"github.com/meshnode/meshnode/internal/dataflow/ops"
 	"github.com/meshnode/meshnode/internal/dataflow/parquetfile"
@@ -34,38 +31,39 @@ const (
 	minSampled = 8
 )
 
-// CutFunc divides inputs into splits, as storage.CutInputs does.
-type CutFunc func(context.Context, storage.Getter, storage.Putter, []storage.Source, storage.Cut) (protocol.CID, protocol.SplitTable, error)
+// Cut divides inputs as storage.CutInputs does, for a stage that begins with a scan.
+func Cut(
+	ctx context.Context, scan *ops.ParquetScan, g storage.Getter, p storage.Putter, inputs []storage.Source, cut storage.Cut,
+) (protocol.CID, protocol.SplitTable, error) {
+	groups, total, err := rowGroups(ctx, g, inputs, scan)
+	if err != nil {
+		return "", protocol.SplitTable{}, err
+	}
+	if cut.Sample > 0 && cut.Sample < total {
+		groups = sample(groups, float64(cut.Sample)/float64(total))
+	}
+	return storage.PlanRanges(ctx, p, groups, cmp.Or(cut.Size, storage.DefaultSplitSize(total, cut.Slots)))
+}
 
-// Cutter returns the function that divides the inputs of a stage as its first step will read them.
-// Stages with equal inputs, cuts and keys get equal splits.
-func Cutter(s *api.StageSpec) (cut CutFunc, key string) {
-	if len(s.Steps) == 0 || s.Steps[0].Kind != protocol.Builtin {
-		return storage.CutInputs, ""
+// Read is an ops.ParquetReader.
+func Read(f ops.File, columns []string, each func(line []byte) error) error {
+	file, err := parquetfile.Open(f.Name, f.Raw, f.Size)
+	if err != nil {
+		return err
 	}
-	if format, isCSV := ops.CSVFormat(s.Steps[0].Func, []byte(s.Steps[0].Args)); isCSV {
-		return func(ctx context.Context, g storage.Getter, p storage.Putter, inputs []storage.Source, cut storage.Cut) (protocol.CID, protocol.SplitTable, error) {
-			cut.CSV = &format
-			return storage.CutInputs(ctx, g, p, inputs, cut)
-		}, fmt.Sprintf("%#v", format)
+	rows, err := file.Select(columns)
+	if err != nil {
+		return err
 	}
-	if s.Steps[0].Func != ops.ParquetOp {
-		return storage.CutInputs, ""
+	for _, g := range file.RowGroups() {
+		if g.Offset < f.Offset || g.Offset >= f.Offset+f.Length {
+			continue
+		}
+		if err := rows.Scan(g, f.Range, each); err != nil {
+			return err
+		}
 	}
-	return func(ctx context.Context, g storage.Getter, p storage.Putter, inputs []storage.Source, cut storage.Cut) (protocol.CID, protocol.SplitTable, error) {
-		var scan ops.ParquetScan
-		if err := json.Unmarshal([]byte(s.Steps[0].Args), &scan); err != nil {
-			return "", protocol.SplitTable{}, err
-		}
-		groups, total, err := rowGroups(ctx, g, inputs, &scan)
-		if err != nil {
-			return "", protocol.SplitTable{}, err
-		}
-		if cut.Sample > 0 && cut.Sample < total {
-			groups = sample(groups, float64(cut.Sample)/float64(total))
-		}
-		return storage.PlanRanges(ctx, p, groups, cmp.Or(cut.Size, storage.DefaultSplitSize(total, cut.Slots)))
-	}, string(s.Steps[0].Args)
+	return nil
 }
 
 // file is an input file and what its footer says.

@@ -15,7 +15,6 @@ import (
 
 	"github.com/meshnode/meshnode/internal/base/lifetime"
 	"github.com/meshnode/meshnode/internal/base/sorting"
-	"github.com/meshnode/meshnode/internal/exec/attach"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -78,22 +77,15 @@ func (h *Host) setState(r *Run, state protocol.ReplicaState) (previous protocol.
 	return previous
 }
 
-// Attach extends the way into a script so that its checks begin when it starts. If the script is not a replica,
-// or cfg is nil, it returns cfg. The function note adds a line to the script's live log.
-func (h *Host) Attach(job protocol.CID, k protocol.Key, cfg *attach.Config, note func(text string)) *attach.Config {
+// Started begins the checks of a script that now runs, if it is a replica. The function dial connects to its port,
+// and note adds a line to its live log.
+func (h *Host) Started(job protocol.CID, k protocol.Key, dial func(context.Context) (net.Conn, error), note func(text string)) {
 	h.mu.Lock()
 	r := h.runs[runKey{job, k}]
 	h.mu.Unlock()
-	if r == nil || cfg == nil {
-		return cfg
-	}
-	extended := *cfg
-	extended.Offer = func(t *attach.Task) {
-		cfg.Offer(t) // first, so that a ready replica can be entered
-		dial := func(ctx context.Context) (net.Conn, error) { return t.Connect(ctx, cfg.Port) }
+	if r != nil {
 		r.begin(script{dial: dial, note: note})
 	}
-	return &extended
 }
 
 // Serve is the handler of ReplicasCall. Every member may see a job's status, so it checks no right.

@@ -7,19 +7,19 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/api"
-	"github.com/meshnode/meshnode/internal/feature/access/sshserver"
+	"github.com/meshnode/meshnode/internal/core/job/rights"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/scheduler"
 )
 
 // checkAccess rejects the options that contradict a job's port, shell or shares.
 func checkAccess(s *api.JobSpec) error {
-	if err := sshserver.Check(s.Access); err != nil {
+	if err := rights.Check(s.Access); err != nil {
 		return fmt.Errorf("%w: %w", api.ErrInput, err)
 	}
 	var why string
 	switch {
-	case !sshserver.IsUsed(s.Access):
+	case !rights.IsUsed(s.Access):
 		return nil
 	case s.Policy.Speculate || s.Policy.Memo:
 		why = "a job with a port, a shell or --share cannot be combined with --speculate or --memo"
@@ -33,7 +33,7 @@ func checkAccess(s *api.JobSpec) error {
 
 // applyAccess states what a job's access implies in fields that coordinators of earlier releases obey.
 func applyAccess(m *protocol.Manifest) {
-	if !sshserver.IsUsed(m.Access) {
+	if !rights.IsUsed(m.Access) {
 		return
 	}
 	if !slices.Contains(m.Require.Labels, protocol.LabelAccess) {

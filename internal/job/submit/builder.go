@@ -12,11 +12,9 @@ import (
 	"slices"
 
 	"github.com/meshnode/meshnode/api"
-	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/data/content"
 	"github.com/meshnode/meshnode/internal/data/replica"
 	"github.com/meshnode/meshnode/internal/dataflow/ops"
-	"github.com/meshnode/meshnode/internal/feature/wasm/wasi"
 	"github.com/meshnode/meshnode/internal/net/cluster"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/scheduler"
@@ -307,16 +305,14 @@ func programKey(spec *api.ProgramSpec) string {
 
 // storeModule stores a WebAssembly module. It compiles a Go source file first.
 func (b *builder) storeModule(ctx context.Context, module string) (protocol.CID, error) {
-	if filepath.Ext(module) == ".go" {
-		compiled := filepath.Join(b.Scratch, rand.Text()+".wasm")
-		defer os.Remove(compiled)
-		if err := wasi.CompileGo(ctx, module, compiled); err != nil {
-			return "", cause.Mark(err, cause.ErrCompile)
-		}
-		module = compiled
+	if b.PrepareModule == nil {
+		return "", fmt.Errorf("%w: this node's program has no support for WebAssembly; submit the job on another node", api.ErrInput)
 	}
-	if err := wasi.Check(module); err != nil {
-		return "", fmt.Errorf("%w: %w", api.ErrInput, cause.Mark(err, cause.ErrBadModule))
+	compiled := filepath.Join(b.Scratch, rand.Text()+".wasm")
+	defer os.Remove(compiled) // if there is one
+	module, err := b.PrepareModule(ctx, module, compiled)
+	if err != nil {
+		return "", err
 	}
 	imported, err := b.Import(ctx, b.hold, module, nil)
 	return imported.Root, err

@@ -10,7 +10,6 @@ import (
 	"strings"
 
 	"github.com/meshnode/meshnode/api"
-	"github.com/meshnode/meshnode/internal/job/rowgroups"
 	"github.com/meshnode/meshnode/internal/sys/localfile"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage"
@@ -48,7 +47,7 @@ func (b *builder) split(ctx context.Context, s *api.StageSpec) (SplitTable, erro
 		return SplitTable{}, fmt.Errorf("%w: stage %q has %d inputs, at most %d", api.ErrInput, s.Name, len(inputs), protocol.MaxInputs)
 	}
 	cut := CutOf(b.spec, s, b.slots)
-	cutInputs, format := rowgroups.Cutter(s)
+	cutInputs, format := Cutter(s, b.CutParquet)
 	key := fmt.Sprintf("%q %v %s %v %v", inputs, cut, format, s.PortableSplits, s.Unordered)
 	if t, done := b.tables[key]; done {
 		return t, nil

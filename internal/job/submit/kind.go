@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"github.com/meshnode/meshnode/api"
-	"github.com/meshnode/meshnode/internal/feature/access/sshserver"
+	"github.com/meshnode/meshnode/internal/core/job/rights"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -25,7 +25,7 @@ type kindOption struct {
 var kindOptions = []kindOption{
 	{
 		option: protocol.OptionAccess,
-		isSet:  func(s *api.JobSpec) bool { return sshserver.IsUsed(s.Access) },
+		isSet:  func(s *api.JobSpec) bool { return rights.IsUsed(s.Access) },
 		why:    "only a job of scripts can have a port or a shell, or be shared",
 	},
 	{
@@ -74,7 +74,7 @@ func checkKind(s *api.JobSpec) error {
 			continue
 		}
 		why := o.why
-		if kind == protocol.KindService {
+		if kind.Traits().Replicas {
 			why = cmp.Or(o.whyForService, why)
 		}
 		return fmt.Errorf("%w: %s", api.ErrInput, why)

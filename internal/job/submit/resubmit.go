@@ -7,7 +7,7 @@ import (
 	"fmt"
 
 	"github.com/meshnode/meshnode/api"
-	"github.com/meshnode/meshnode/internal/feature/access/sshserver"
+	"github.com/meshnode/meshnode/internal/core/job/rights"
 	"github.com/meshnode/meshnode/internal/net/rpc"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -44,7 +44,7 @@ func (s *Service) Resubmit(ctx context.Context, m protocol.Manifest) (protocol.C
 	m.Version = manifestVersion()
 	m.Nonce = make([]byte, 16)
 	_, _ = rand.Read(m.Nonce) // never fails
-	m.Access = sshserver.Inherit(&m, s.Cluster.ID())
+	m.Access = rights.Inherit(&m, s.Cluster.ID())
 	m.Submitter = s.Cluster.ID()
 	m.Region = s.Cluster.Region()
 	m.Chosen = nil

@@ -9,8 +9,8 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/core/job/rights"
 	"github.com/meshnode/meshnode/internal/data/replica"
-	"github.com/meshnode/meshnode/internal/feature/access/sshserver"
 	"github.com/meshnode/meshnode/internal/job/client"
 	"github.com/meshnode/meshnode/internal/job/service"
 	"github.com/meshnode/meshnode/protocol"
@@ -94,7 +94,7 @@ func (s *Service) inheritsPredecessor(ctx context.Context, m *protocol.Manifest,
 		return false, nil
 	case err != nil: // it is out of reach, so only this node's own check at the submission of m counts
 		return m.Submitter == s.Cluster.ID(), nil
-	case !sshserver.Replaces(s.Cluster, m, job, earlier):
+	case !rights.Replaces(s.Cluster, m, job, earlier):
 		return false, nil
 	}
 	return true, s.mayUpdate(job, earlier)
@@ -108,7 +108,7 @@ func (s *Service) formerOwners(ctx context.Context, named []protocol.CID) (owner
 		if err != nil {
 			return nil, replica.NotFound(job, err)
 		}
-		if sshserver.MayAdopt(s.Cluster, m, s.Cluster.ID()) {
+		if rights.MayAdopt(s.Cluster, m, s.Cluster.ID()) {
 			owners = append(owners, m.Submitter)
 		}
 		if slices.Contains(s.Cluster.SignedRoles(m.Submitter), protocol.RoleAdmin) {
@@ -136,7 +136,7 @@ func (s *Service) mayUpdate(job protocol.CID, m *protocol.Manifest) error {
 	switch {
 	case m.Service.IsZero():
 		return fmt.Errorf("%w: job %s is not a service, so it cannot be updated; cancel it instead", api.ErrInput, job)
-	case !sshserver.MayUpdate(s.Cluster, m, s.Cluster.ID()):
+	case !rights.MayUpdate(s.Cluster, m, s.Cluster.ID()):
 		return fmt.Errorf("%w: only the submitter of job %s, or a member that may enter it, can update it; "+
 			"an admin can once the submitter is removed", api.ErrNoAccess, job)
 	}

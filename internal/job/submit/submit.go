@@ -58,7 +58,15 @@ type Service struct {
 	EarlyJobs *EarlyJobs
 	Scratch   string // a directory for temporary files
 	Logger    *slog.Logger
+
+	// Features set these. Without them, jobs with modules or with Parquet inputs are refused.
+	PrepareModule ModulePreparer
+	CutParquet    ParquetCutter
 }
+
+// A ModulePreparer checks the WebAssembly module at a path, and returns that path. It compiles a Go source file to the
+// path compiled instead.
+type ModulePreparer func(ctx context.Context, path, compiled string) (module string, err error)
 
 // Submit submits a job. It fails with api.ErrInput, api.ErrNoCapableNode and api.ErrOldMembers. If it fails after
 // the job was sent, it also returns the ID, because the job may have started.

@@ -57,7 +57,7 @@ func Of(j Job, now time.Time) *api.Timing {
 // elapsed returns the time of a job that has a result, and otherwise zero.
 func (j Job) elapsed(now time.Time) time.Duration {
 	switch st := j.Status; {
-	case st.Started == nil, j.Manifest.Kind() == protocol.KindSchedule: // the clock sets a schedule's pace
+	case st.Started == nil, j.Manifest.Traits().Repeats: // the clock sets a schedule's pace
 		return 0
 	case st.State == protocol.StateProvisional:
 		return now.Sub(*st.Started)

@@ -28,6 +28,9 @@ type capabilities struct {
 // Capabilities returns what this node offers to tasks.
 func (c *Cluster) Capabilities() protocol.Needs { return c.cfg.Capabilities }
 
+// Offer replaces the result of Capabilities. It must precede the node's start, and must keep the resources.
+func (c *Cluster) Offer(has protocol.Needs) { c.cfg.Capabilities = has }
+
 // OnCapabilities sets the function to call when a member first reports its capabilities in a boot.
 // It must be called before the node starts.
 func (c *Cluster) OnCapabilities(f func(context.Context)) { c.onCapabilities = f }

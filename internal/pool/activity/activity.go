@@ -107,20 +107,22 @@ func (r response) Bounded() bool {
 type Config struct {
 	Cluster            *cluster.Cluster
 	Pools, FailedPools func() []api.Pool // if there are too many, the first ones are reported
-	Ports              func(ctx context.Context, member peer.ID) []api.Port
 	BusySlots          func(ctx context.Context) int
 	Recorder           *jobusage.Recorder // may be nil
 }
 
 // Service answers other members, and asks them.
 type Service struct {
+	// Ports lists the ports of the running scripts that a member may know of. A feature may set it before the node starts.
+	Ports func(ctx context.Context, member peer.ID) []api.Port
+
 	cfg   Config
 	meter meter
 }
 
 // New returns a Service and registers its handler.
 func New(cfg Config) *Service {
-	s := &Service{cfg: cfg}
+	s := &Service{cfg: cfg, Ports: func(context.Context, peer.ID) []api.Port { return nil }}
 	rpc.Handle(cfg.Cluster.Wire, activityCall, s.serve)
 	return s
 }
@@ -130,7 +132,7 @@ func (s *Service) serve(ctx context.Context, from peer.ID, q *request) (*respons
 		return s.serveHistory(q.Job), nil
 	}
 	return &response{
-		Usage: s.meter.measure(ctx), Ports: encodePorts(s.cfg.Ports(ctx, from)), BusySlots: s.cfg.BusySlots(ctx),
+		Usage: s.meter.measure(ctx), Ports: encodePorts(s.Ports(ctx, from)), BusySlots: s.cfg.BusySlots(ctx),
 		Pools: encodePools(s.cfg.Pools(), from), FailedPools: encodePools(s.cfg.FailedPools(), from),
 	}, nil
 }

@@ -41,7 +41,7 @@ func TestResponsesOutOfBoundsAreRefused(t *testing.T) {
 func TestOnlyItsOwnNodeLearnsAPoolsError(t *testing.T) {
 	const text = "KeyError: 'hunter2'"
 	pools := func() []api.Pool { return []api.Pool{{Node: "own", Failed: 2, Error: text}} }
-	s := &Service{cfg: Config{Pools: pools, FailedPools: pools, Ports: func(context.Context, peer.ID) []api.Port { return nil }}}
+	s := &Service{cfg: Config{Pools: pools, FailedPools: pools}, Ports: func(context.Context, peer.ID) []api.Port { return nil }}
 	s.cfg.BusySlots = func(context.Context) int { return 0 }
 	for member, want := range map[peer.ID]string{"own": text, "other": ""} {
 		r, err := s.serve(t.Context(), member, &request{})

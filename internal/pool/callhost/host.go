@@ -20,17 +20,13 @@ import (
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/lifetime"
 	"github.com/meshnode/meshnode/internal/data/replica"
-	"github.com/meshnode/meshnode/internal/exec/command"
 	"github.com/meshnode/meshnode/internal/exec/secret"
-	"github.com/meshnode/meshnode/internal/exec/subprocess"
 	"github.com/meshnode/meshnode/internal/exec/task"
-	"github.com/meshnode/meshnode/internal/exec/tenant"
 	"github.com/meshnode/meshnode/internal/job/engine"
 	"github.com/meshnode/meshnode/internal/job/submit"
 	"github.com/meshnode/meshnode/internal/net/cluster"
 	"github.com/meshnode/meshnode/internal/net/pipes"
 	"github.com/meshnode/meshnode/internal/pool/calls"
-	"github.com/meshnode/meshnode/internal/pool/direct"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/scheduler"
 	"github.com/meshnode/meshnode/storage"
@@ -46,7 +42,7 @@ const (
 	insideTask = "task"
 )
 
-// Config holds the dependencies of a Host. Every field but Tenants is required.
+// Config holds the dependencies of a Host. Every field is required.
 type Config struct {
 	Cluster  *cluster.Cluster
 	Store    *storage.Store
@@ -57,14 +53,33 @@ type Config struct {
 	NewSlot  func(caller scheduler.Caller, immediate bool) *engine.Slot
 	Group    *lifetime.Group
 	Logger   *slog.Logger
-	Dir      string           // the node's directory, in which workers find its socket
-	Children *subprocess.Pool // runs workers
-	Tenants  *tenant.Set      // confines workers
-	Stat     submit.StatFunc  // finds the directories that workers mount
+	Dir      string          // the node's directory, in which workers find its socket
+	Stat     submit.StatFunc // finds the directories that workers mount
+}
+
+// Commands runs the workers that are no Go functions.
+type Commands interface {
+	StartWorker(context.Context, Worker) (calls.Program, error)
+	// ConfinementOf returns that of the command which has made a request, unless the node's owner has made it.
+	ConfinementOf(context.Context) (_ protocol.Confinement, confined bool)
+}
+
+// Worker describes a command that is about to answer calls.
+type Worker struct {
+	From     peer.ID
+	IsLocal  bool // From is this node
+	Engage   *protocol.Engage
+	Grant    task.Grant
+	Env      []string       // the variables that describe the node and the slot
+	Blocks   storage.Getter // reads the program's files
+	Observer calls.Observer
 }
 
 // Host runs and opens call sessions. It implements calls.Host.
 type Host struct {
+	// Commands is set before the node starts, if that offers to run any.
+	Commands Commands
+
 	cfg       Config
 	endpoint  *pipes.Endpoint
 	processes atomic.Int64 // see Processes
@@ -193,23 +208,13 @@ func (h *Host) Start(ctx context.Context, from peer.ID, e *protocol.Engage, gran
 		return &funcWorker{runner: h.cfg.Runner, node: c.ID(),
 			ctx: calls.WithLender(task.WithGPUs(ctx, grant.GPUs), slot.Lend), name: e.Program.Func, to: to}, nil
 	}
-	files, release, err := h.cfg.Runner.Files(ctx, h.cfg.Replicas.Getter(from), e.Program.Files)
-	if err != nil {
-		return nil, fmt.Errorf("fetching the program's files: %w", err)
+	if h.Commands == nil {
+		return nil, &calls.RefusedError{Text: "it runs only Go functions"}
 	}
-	setup := command.Setup{Files: command.Files{Shipped: files}, Slots: e.Reserve.Cores}
-	setup.Mounts = h.cfg.Runner.Mounts(h.tenantOf(from, e.Confinement), "", e.Reserve.Mounts)
-	run := h.cfg.Runner.Confine(subprocess.Run{
-		Program: command.Single{Setup: setup, Text: e.Program.Command},
-		Limits:  protocol.Limits{Memory: c.Capabilities().Memory, Elastic: true},
-		Env:     append(h.environment(slot, e), secret.Env(e.Secrets)...), Redact: secret.Values(e.Secrets),
-	}, grant)
-	runner := h.runnerFor(from, e)
-	if e.Program.Errands {
-		return direct.NewWorker(ctx, direct.Config{Runner: runner, Base: run, Release: release, JobSlots: h.cfg.Runner.JobSlots(), Observer: to}), nil
-	}
-	defer release() // each command gets its own copies
-	return calls.StartCommand(ctx, runner, run, to)
+	return h.Commands.StartWorker(ctx, Worker{
+		From: from, IsLocal: from == c.ID(), Engage: e, Grant: grant, Env: h.environment(slot, e),
+		Blocks: h.cfg.Replicas.Getter(from), Observer: to,
+	})
 }
 
 // register lets a worker's own sessions find its slot, until ctx is canceled.
@@ -229,13 +234,12 @@ func (h *Host) environment(slot *engine.Slot, e *protocol.Engage) []string {
 	if err != nil {
 		dir = h.cfg.Dir
 	}
-	return task.WithHome([]string{
+	return []string{
 		"MESHNODE_DIR=" + dir,
-		command.ProgramVar + "=" + command.OwnProgram(), // it receives the files of a nested pool
 		"MESHNODE_NODE=" + h.cfg.Cluster.Name(),
 		"MESHNODE_WORKER_MEMORY=" + strconv.FormatInt(h.memoryShare(e), 10),
 		insideVar + "=" + strconv.FormatUint(slot.ID(), 10),
-	})
+	}
 }
 
 // memoryShare returns the bytes that a worker can use even when all other slots are busy.

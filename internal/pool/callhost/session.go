@@ -81,7 +81,7 @@ func (h *Host) open(ctx context.Context, hold *storage.Hold, spec api.CallSpec, 
 	if err != nil {
 		return nil, err
 	}
-	confinement, err := confinementOf(ctx, spec)
+	confinement, err := h.confinementOf(ctx, spec)
 	if err != nil {
 		return nil, err
 	}

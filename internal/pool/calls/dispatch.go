@@ -105,7 +105,7 @@ func (s *Session) assign(now time.Time, w *worker, c *call) {
 	w.assigned = append(w.assigned, c)
 	w.bytes += len(c.body)
 	w.sent++
-	w.out.Post(kindCall, c.body)
+	w.out.Post(KindCall, c.body)
 }
 
 // startWorkers starts workers until there are want of them or the capacity is reached.

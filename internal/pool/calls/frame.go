@@ -14,14 +14,14 @@ import (
 // The frames between the caller's node and a worker's node.
 const (
 	kindEngage    frame.Kind = 'O' // protocol.Engage; the first frame
-	kindCall      frame.Kind = 'C'
+	KindCall      frame.Kind = 'C'
 	kindRecall    frame.Kind = 'U' // return the calls that have not started
 	kindReturnAck frame.Kind = 'A' // acknowledges kindReturn; later calls are new
 	kindReady     frame.Kind = 'S' // the worker has a slot and accepts calls
-	kindReply     frame.Kind = 'R' // answers the oldest unanswered call
+	KindReply     frame.Kind = 'R' // answers the oldest unanswered call
 	kindReturn    frame.Kind = 'B' // returnedCalls
 	kindLog       frame.Kind = 'L'
-	kindMessage   frame.Kind = 'M' // a message to or from the worker
+	KindMessage   frame.Kind = 'M' // a message to or from the worker
 	kindDisengage frame.Kind = 'D' // protocol.Disengaged; the last frame
 
 	// These have a flag as their body; see preempt.go.

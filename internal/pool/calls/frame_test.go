@@ -23,7 +23,7 @@ func TestExitMessage(t *testing.T) {
 // FuzzServe checks that no input from a caller crashes a node.
 func FuzzServe(f *testing.F) {
 	engage := protocol.Encode(protocol.Engage{Session: 1, Program: protocol.Program{Kind: protocol.Exec, Command: "x"}})
-	f.Add(frame.Append(frame.Append(nil, kindEngage, engage), kindCall, []byte("x")))
+	f.Add(frame.Append(frame.Append(nil, kindEngage, engage), KindCall, []byte("x")))
 	f.Add(frame.Append(frame.Append(nil, kindEngage, engage), kindRecall))
 	f.Add(frame.Append(frame.Append(nil, kindEngage, engage), kindReturnAck))
 	f.Add(frame.Append(nil, kindEngage, []byte("\xa1\x01")))

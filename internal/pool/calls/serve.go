@@ -178,9 +178,9 @@ func (p *workerServer) listen(in *bufio.Reader) error {
 			return err
 		}
 		switch kind {
-		case kindCall:
+		case KindCall:
 			err = p.add(body)
-		case kindMessage:
+		case KindMessage:
 			p.message(body)
 		case kindRecall:
 			p.returnCalls(false)
@@ -324,7 +324,7 @@ func (p *workerServer) runCalls(ctx context.Context, program Program, slot Slot)
 		if err != nil {
 			return false, err
 		}
-		if err := p.out.Send(kindReply, reply); err != nil {
+		if err := p.out.Send(KindReply, reply); err != nil {
 			return false, err
 		}
 	}
@@ -399,4 +399,4 @@ func (p *workerServer) message(body []byte) {
 func (p *workerServer) Logged(text []byte) { p.out.Offer(kindLog, text) }
 
 // Messaged implements Observer.
-func (p *workerServer) Messaged(body []byte) error { return p.out.Send(kindMessage, body) }
+func (p *workerServer) Messaged(body []byte) error { return p.out.Send(KindMessage, body) }

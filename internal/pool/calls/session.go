@@ -242,7 +242,7 @@ func (s *Session) Message(program uint64, body []byte) {
 	}
 	out := s.workers[at].out
 	s.mu.Unlock()
-	_ = out.Send(kindMessage, body)
+	_ = out.Send(KindMessage, body)
 }
 
 // remove removes a call from the pending set. The caller must hold mu.

@@ -118,13 +118,13 @@ func (s *Session) readFrames(w *worker, in *bufio.Reader) error {
 			s.assignFirstCall(w)
 			s.dispatch()
 			s.mu.Unlock()
-		case kindReply:
+		case KindReply:
 			err = s.replied(w, body)
 		case kindReturn:
 			err = s.returned(w, body)
 		case kindCanPreempt:
 			err = s.noteCanPreempt(w, body)
-		case kindMessage:
+		case KindMessage:
 			s.listener.Messaged(w.id, body)
 		case kindLog:
 			s.listener.Logged(w.place.Name, body)

@@ -19,9 +19,9 @@ import (
 	"sync"
 
 	"github.com/meshnode/meshnode/internal/base/stream"
+	"github.com/meshnode/meshnode/internal/exec/command"
 	"github.com/meshnode/meshnode/internal/exec/jobslot"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
-	"github.com/meshnode/meshnode/internal/exec/task"
 	"github.com/meshnode/meshnode/internal/pool/calls"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -127,7 +127,9 @@ func (w *Worker) run(ctx context.Context, o Options, r subprocess.Run) (subproce
 	}
 	defer release()
 	run := w.cfg.Base
-	run.Program = task.CommandBatch(run.Program)
+	setup, _ := command.SetupOf(run.Program)
+	setup.Linger = command.LingerEach
+	run.Program = command.Batch{Setup: setup}
 	run.Env = slices.Concat(run.Env, o.Env, []string{slot})
 	run.In, run.Ended, run.Immediate = r.In, r.Ended, r.Immediate
 	run.Out = stream.Sink(w.cfg.Observer.Messaged)                            // blocks while the caller is not reading

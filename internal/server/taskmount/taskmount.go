@@ -23,8 +23,8 @@ import (
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/lifetime"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
-	"github.com/meshnode/meshnode/internal/exec/task"
 	"github.com/meshnode/meshnode/internal/exec/tenant"
+	"github.com/meshnode/meshnode/internal/feature/commands"
 	"github.com/meshnode/meshnode/internal/server/mount"
 	"github.com/meshnode/meshnode/internal/server/treefs"
 	"github.com/meshnode/meshnode/internal/sys/disk"
@@ -35,7 +35,7 @@ import (
 // unmountWait is how long the kernel may take to end a mount whose processes are gone.
 const unmountWait = 5 * time.Second
 
-// Server implements task.Mounter. Every field is required.
+// Server implements commands.Mounter. Every field is required.
 type Server struct {
 	Tree    treefs.Tree
 	Leases  treefs.Leases
@@ -46,15 +46,15 @@ type Server struct {
 }
 
 // New returns the server of a node; see node.Config.Mounts.
-func New(n *node.Node, log *slog.Logger) task.Mounter {
+func New(n *node.Node, log *slog.Logger) commands.Mounter {
 	isLocal := func(region string) bool {
 		return slices.ContainsFunc(n.Regions(), func(r node.Region) bool { return r.Own && r.Name == region })
 	}
 	return &Server{Tree: n.Tree(), Leases: n.Leases(), Members: n.Admitted, Self: tenant.Of(n.ID(), false), IsLocal: isLocal, Log: log}
 }
 
-// Serve implements task.Mounter.
-func (s *Server) Serve(ctx context.Context, r task.MountRequest) (subprocess.Mount, error) {
+// Serve implements commands.Mounter.
+func (s *Server) Serve(ctx context.Context, r commands.MountRequest) (subprocess.Mount, error) {
 	defer r.Device.Close()
 	tree := &guard{tree: s.Tree, leases: s.Leases, members: s.Members, owner: r.Owner}
 	if err := s.admit(tree, r); err != nil {
@@ -63,7 +63,7 @@ func (s *Server) Serve(ctx context.Context, r task.MountRequest) (subprocess.Mou
 	log := s.Log.With("mount", r.Path)
 	files, err := open(tree, r, log)
 	if err != nil {
-		return nil, fmt.Errorf("%w: %w", task.ErrCannotMount, err)
+		return nil, fmt.Errorf("%w: %w", commands.ErrCannotMount, err)
 	}
 	if err := checkRoot(ctx, files); err != nil {
 		return nil, errors.Join(err, files.Close())
@@ -81,16 +81,16 @@ func (s *Server) Serve(ctx context.Context, r task.MountRequest) (subprocess.Mou
 }
 
 // admit checks that both the owner and this node may use the directory as asked.
-func (s *Server) admit(tree *guard, r task.MountRequest) error {
+func (s *Server) admit(tree *guard, r commands.MountRequest) error {
 	if r.Region != "" && !s.IsLocal(r.Region) {
-		return fmt.Errorf("%w: it is in another region, which has its own tree", task.ErrCannotMount)
+		return fmt.Errorf("%w: it is in another region, which has its own tree", commands.ErrCannotMount)
 	}
 	if r.Writable {
 		if err := tree.mayWrite(); err != nil {
 			return err
 		}
 		if role := protocol.SpaceFiles.Writer(); s.Self.Check(s.Members(), role) != nil {
-			return fmt.Errorf("%w: its membership lacks the role %s, which a mount with :rw needs", task.ErrCannotMount, role)
+			return fmt.Errorf("%w: its membership lacks the role %s, which a mount with :rw needs", commands.ErrCannotMount, role)
 		}
 	}
 	return nil
@@ -106,7 +106,7 @@ func checkRoot(ctx context.Context, files *treefs.FS) error {
 }
 
 // open returns the file system of a mount. Its spool files have the same limit as a task's directory.
-func open(tree *guard, r task.MountRequest, log *slog.Logger) (*treefs.FS, error) {
+func open(tree *guard, r commands.MountRequest, log *slog.Logger) (*treefs.FS, error) {
 	if err := os.MkdirAll(r.Scratch, 0o700); err != nil {
 		return nil, err
 	}

@@ -198,7 +198,7 @@ var limitConstants = map[string]string{
 	"Registers, one for each durable actor, with a replica on one node": "register.maxRegisters",
 	"Durable actors on one node that take no slot":                      "scheduler/internal/worker.maxYielded",
 
-	"Members that a job names with `--share`":              "sshserver.MaxShares",
+	"Members that a job names with `--share`":              "rights.MaxShares",
 	"Sessions that run in a task at once":                  "attach.MaxSessions",
 	"SSH connections of one member to one node":            "sshserver.MaxConnections",
 	"Jobs whose tasks connect through one node at once":    "caller.maxJobs",

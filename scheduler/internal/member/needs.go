@@ -16,7 +16,7 @@ func NeedsOf(m *protocol.Manifest, stage int) protocol.Needs {
 		n = m.Require.Needs()
 		n.Pinned = m.Policy.Once
 		n.Script = m.Traits().Scripts
-		n.Endless = m.Kind() == protocol.KindService
+		n.Endless = m.Traits().Replicas
 	} else if s.Combine != nil && s.Combine.Kind == protocol.Binary {
 		n.Labels = []string{protocol.FeatureResident.Label()}
 	}

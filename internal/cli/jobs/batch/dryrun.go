@@ -30,7 +30,7 @@ func dryRun(ctx context.Context, steps *pipeline.Steps, plan pipeline.Plan, job 
 // reservation describes the job's tasks, and what each of them reserves.
 func reservation(job *script.Options) string {
 	tasks := render.Count(max(1, len(job.Array.Indexes)), "task")
-	if job.Spec.Kind() == protocol.KindService {
+	if job.Spec.Kind().Traits().Replicas {
 		tasks = "up to " + render.Count(job.Spec.Service.Max, "replica")
 	}
 	need := job.Spec.Require

@@ -10,7 +10,6 @@ import (
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/internal/frontend/pipeline"
 	"github.com/meshnode/meshnode/internal/server/localapi"
-	"github.com/meshnode/meshnode/protocol"
 )
 
 // describeStart prints when the job starts and, if it repeats, when it ends.
@@ -32,7 +31,7 @@ func describeStart(d *pipeline.Description, w io.Writer) {
 
 // warnOtherSchedules names the jobs that a new schedule was probably meant to replace.
 func warnOtherSchedules(ctx context.Context, c *localapi.Client, command string, s submitted, stderr io.Writer) {
-	if s.job.Spec.Kind() != protocol.KindSchedule {
+	if !s.job.Spec.Kind().Traits().Repeats {
 		return
 	}
 	versions, err := resolve.OpenVersions(ctx, c, s.job.Spec.Name)

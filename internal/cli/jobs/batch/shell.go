@@ -25,8 +25,8 @@ import (
 	"github.com/meshnode/meshnode/internal/exec/sandbox/rootfs"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
-	"github.com/meshnode/meshnode/internal/exec/task"
 	"github.com/meshnode/meshnode/internal/exec/workspace"
+	"github.com/meshnode/meshnode/internal/feature/subprocess/launch"
 	"github.com/meshnode/meshnode/internal/frontend/pipeline"
 	"github.com/meshnode/meshnode/internal/server/localapi"
 	"github.com/meshnode/meshnode/internal/server/localapi/route"
@@ -134,7 +134,7 @@ func rebuild(ctx context.Context, c *localapi.Client, job protocol.CID, t api.Co
 	}
 	e = e.WithSlot(1) // it is the only command here
 	cmd = exec.Command("sh")
-	env := task.WithHome(t.Env)
+	env := launch.WithHome(t.Env)
 	if img != nil {
 		env = t.Env
 		if cmd.Path, err = img.FindShell(""); err != nil {

@@ -111,7 +111,7 @@ func follow(ctx context.Context, c *localapi.Client, s submitted, out Output) er
 		fmt.Fprintf(out.Stderr, "meshnode: submitted job %s\n", s.id)
 	}
 	defer forwardPort(ctx, c, s, out.Stderr)()
-	if s.job.Spec.Kind() == protocol.KindService {
+	if s.job.Spec.Kind().Traits().Replicas {
 		return followService(ctx, c, s.id, scriptOutput, out.Stderr)
 	}
 	return wait(ctx, c, s, scriptOutput, out.Stderr)

@@ -45,7 +45,7 @@ func Find(ctx context.Context, c *localapi.Client, ref api.TaskRef, note Note) (
 		}
 		stop()
 		watched = st.Job
-		if st.Kind() == protocol.KindService && ref.Task != "" {
+		if st.Kind().Traits().Replicas && ref.Task != "" {
 			note(fmt.Sprintf("waiting for replica %s, which is not running and may never start; "+
 				"meshnode job status %s lists the replicas", ref.Task, st.Job))
 		}

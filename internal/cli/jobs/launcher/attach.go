@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/meshnode/meshnode/api"
-	"github.com/meshnode/meshnode/internal/exec/command"
+	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 	"github.com/meshnode/meshnode/internal/frontend/envplan"
 )
 
@@ -27,7 +27,7 @@ func New(shell envplan.Shell) (Launcher, error) {
 // Attach makes the commands of a job start with the launcher. It writes to dir, which must remain until the job
 // has been submitted.
 func (l *Launcher) Attach(spec *api.JobSpec, dir string) error {
-	path := filepath.Join(dir, command.Launcher)
+	path := filepath.Join(dir, shellcmd.Launcher)
 	// The launcher is content too, because only a job with content can reach its nodes' caches.
 	spec.Content = append(slices.Clip(spec.Content), path)
 	return AttachFile(spec, path, l.Script())

@@ -1,5 +1,5 @@
 // Package launcher writes the script with which a node starts each command of a job that has or asks for an
-// environment; see command.Launcher.
+// environment; see shellcmd.Launcher.
 //
 // The node provides the environments, and names them in the variables of package envspec. The script activates them.
 // A Launcher is safe for concurrent use while nothing changes it.

@@ -14,12 +14,11 @@ import (
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 	"github.com/meshnode/meshnode/internal/server/localapi"
 	"github.com/meshnode/meshnode/internal/server/localapi/route"
-	"github.com/meshnode/meshnode/protocol"
 )
 
 // fetchCheckpoint writes the files of a task's newest checkpoint.
 func (o Output) fetchCheckpoint(ctx context.Context, c *localapi.Client, st api.JobStatus, stderr io.Writer) error {
-	hasSeveral := st.Parts > 1 || st.Kind() == protocol.KindSchedule
+	hasSeveral := st.Parts > 1 || st.Kind().Traits().Repeats
 	if hasSeveral && o.Run == "" {
 		return clierr.WithHint(fmt.Errorf("each task of job %s has its own checkpoint", st.Job), "select one with --task")
 	}

@@ -8,7 +8,7 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/cli/jobs/effects"
-	"github.com/meshnode/meshnode/internal/exec/command"
+	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 	"github.com/meshnode/meshnode/internal/server/localapi"
 	"github.com/meshnode/meshnode/internal/server/localapi/route"
 )
@@ -50,5 +50,5 @@ func WarnModules(ctx context.Context, c *localapi.Client, st api.JobStatus, stde
 // mayLoadModules reports false if a job is known to have no launcher, which provides the command module.
 func mayLoadModules(ctx context.Context, c *localapi.Client, st api.JobStatus) bool {
 	task, err := route.CommandTask.Call(ctx, c, route.Task{Job: st.Job, Name: "0/0"})
-	return err != nil || slices.ContainsFunc(task.Files, func(f api.ProgramFile) bool { return f.Name == command.Launcher })
+	return err != nil || slices.ContainsFunc(task.Files, func(f api.ProgramFile) bool { return f.Name == shellcmd.Launcher })
 }

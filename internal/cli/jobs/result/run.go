@@ -52,7 +52,7 @@ func (o Output) collectOnNode(ctx context.Context, c *localapi.Client, st api.Jo
 func (o Output) findOnNode(ctx context.Context, c *localapi.Client, st api.JobStatus, names render.Names) (api.JobRun, error) {
 	name := o.Run
 	switch {
-	case st.Kind() == protocol.KindSchedule:
+	case st.Kind().Traits().Repeats:
 		name = cmp.Or(name, "latest")
 	case st.Parts == 1:
 		name = cmp.Or(name, "0/0")

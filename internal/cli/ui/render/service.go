@@ -12,7 +12,7 @@ import (
 
 // WasReplaced reports whether a job is a service that an update has ended. That is no failure.
 func WasReplaced(st api.JobStatus) bool {
-	return st.Cause == protocol.CauseReplaced && st.Kind() == protocol.KindService
+	return st.Cause == protocol.CauseReplaced && st.Kind().Traits().Replicas
 }
 
 // service presents a job with replicas. It has neither input nor a result, and its progress is its ready replicas.

@@ -13,9 +13,9 @@ import (
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/base/lifetime"
+	"github.com/meshnode/meshnode/internal/core/job/rights"
 	"github.com/meshnode/meshnode/internal/exec/tenant"
 	"github.com/meshnode/meshnode/internal/feature/access/locate"
-	"github.com/meshnode/meshnode/internal/feature/access/sshserver"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -132,7 +132,7 @@ func (s *Set) await(ctx context.Context, job protocol.CID) (*delegate, error) {
 		switch {
 		case err == nil:
 			return s.add(d)
-		case !errors.Is(err, sshserver.ErrUnconfirmed):
+		case !errors.Is(err, rights.ErrUnconfirmed):
 			return nil, err
 		case !lifetime.Sleep(ctx, pause):
 			return nil, cause.Mark(fmt.Errorf("%w: %w", ctx.Err(), err), api.ErrPortClosed)
@@ -157,7 +157,7 @@ func (s *Set) release(d *delegate) {
 }
 
 // add starts and acquires a delegate, which lasts until it is idle or the delegation ends.
-func (s *Set) add(d *sshserver.Delegation) (*delegate, error) {
+func (s *Set) add(d *rights.Delegation) (*delegate, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if known := s.acquire(d.Job); known != nil {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/lifetime"
+	"github.com/meshnode/meshnode/internal/core/job/rights"
 	"github.com/meshnode/meshnode/internal/feature/access/sshserver"
 	"github.com/meshnode/meshnode/internal/job/client"
 	"github.com/meshnode/meshnode/protocol"
@@ -20,34 +21,34 @@ import (
 const delegationPoll = 2 * time.Second
 
 // For returns a Finder that resolves names as the submitter of a job would, and has only the delegated rights.
-func (f *Finder) For(d *sshserver.Delegation) *Finder {
+func (f *Finder) For(d *rights.Delegation) *Finder {
 	delegated := *f
-	delegated.delegation = d
+	delegated.actsFor = d
 	return &delegated
 }
 
 // CallingJob returns the job that the Finder acts for, or the zero CID.
 func (f *Finder) CallingJob() protocol.CID {
-	if f.delegation == nil {
+	if f.actsFor == nil {
 		return ""
 	}
-	return f.delegation.Job
+	return f.actsFor.Job
 }
 
 // member returns the member whose jobs need no qualified name.
 func (f *Finder) member() peer.ID {
-	if f.delegation == nil {
+	if f.actsFor == nil {
 		return f.Cluster.ID()
 	}
-	return f.delegation.Manifest.Submitter
+	return f.actsFor.Manifest.Submitter
 }
 
 // RightTo returns what the Finder's user may do in a job's tasks.
-func (f *Finder) RightTo(m *protocol.Manifest) sshserver.Right {
-	if f.delegation == nil {
-		return sshserver.RightOf(m, f.Cluster.ID())
+func (f *Finder) RightTo(m *protocol.Manifest) rights.Right {
+	if f.actsFor == nil {
+		return rights.Of(m, f.Cluster.ID())
 	}
-	return f.delegation.RightTo(m)
+	return f.actsFor.RightTo(m)
 }
 
 // NotShared returns the error for a job to which the Finder's user has no right.
@@ -55,46 +56,8 @@ func (f *Finder) NotShared(job protocol.CID) error {
 	return sshserver.Request{Job: job, For: f.CallingJob()}.Refusal()
 }
 
-// Confirm implements sshserver.Delegations.
-func (f *Finder) Confirm(ctx context.Context, worker peer.ID, job protocol.CID) (*sshserver.Delegation, error) {
-	st, err := f.Jobs.Lookup(ctx, job)
-	if err != nil {
-		return nil, fmt.Errorf("%w: %v", sshserver.ErrUnconfirmed, err)
-	}
-	m, err := f.Replicas.Manifest(ctx, job, f.Cluster.Sources(st.Stewards))
-	if err != nil {
-		return nil, fmt.Errorf("%w: %v", sshserver.ErrUnconfirmed, err)
-	}
-	f.FetchCertificate(ctx, m.Submitter, st.Stewards)
-
-	d := &sshserver.Delegation{Worker: worker, Job: job, Manifest: m}
-	now := time.Now()
-	if err := cmp.Or(d.CheckSigned(now, f.Cluster.HasRole), d.CheckOpen(now, st)); err != nil {
-		return nil, err
-	}
-	if !d.IsListed(st) && !f.hasRank(ctx, d, st) {
-		return nil, sshserver.ErrUnconfirmed
-	}
-	return d, nil
-}
-
-// hasRank reports whether the worker runs a rank of the job. The job's state lists only the nodes of first ranks.
-func (f *Finder) hasRank(ctx context.Context, d *sshserver.Delegation, st protocol.JobState) bool {
-	if d.Manifest.Ranks.Nodes < 2 {
-		return false
-	}
-	for _, attempt := range f.Attempts(ctx, d.Job, st.Nodes) {
-		for _, rank := range attempt.Ranks {
-			if rank.Node == d.Worker {
-				return true
-			}
-		}
-	}
-	return false
-}
-
-// AwaitEnd implements sshserver.Delegations. A delegation outlasts the silence of its job's coordinators.
-func (f *Finder) AwaitEnd(ctx context.Context, d *sshserver.Delegation) error {
+// AwaitEnd implements rights.Delegations. A delegation outlasts the silence of its job's coordinators.
+func (f *Finder) AwaitEnd(ctx context.Context, d *rights.Delegation) error {
 	poll, leave := f.Polls.join(d.Job)
 	defer leave()
 	for lifetime.Sleep(ctx, delegationPoll) {
@@ -124,7 +87,7 @@ func (f *Finder) refresh(ctx context.Context, job protocol.CID, p *poll) {
 
 // checkRelease fails if the Finder acts for a job, and all the nodes of another job are too old to admit it.
 func (f *Finder) checkRelease(ctx context.Context, job protocol.CID, nodes []peer.ID) error {
-	if f.delegation == nil || len(nodes) == 0 {
+	if f.actsFor == nil || len(nodes) == 0 {
 		return nil
 	}
 	for _, a := range f.ask(ctx, nodes, sshserver.Request{Job: job}) {

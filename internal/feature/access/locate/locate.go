@@ -16,13 +16,13 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/lifetime"
+	"github.com/meshnode/meshnode/internal/core/job/delegation"
+	"github.com/meshnode/meshnode/internal/core/job/rights"
 	"github.com/meshnode/meshnode/internal/data/replica"
 	"github.com/meshnode/meshnode/internal/feature/access/sshserver"
 	"github.com/meshnode/meshnode/internal/job/batch"
-	"github.com/meshnode/meshnode/internal/job/client"
 	"github.com/meshnode/meshnode/internal/job/jobname"
 	"github.com/meshnode/meshnode/internal/job/jobquery"
-	"github.com/meshnode/meshnode/internal/net/cluster"
 	"github.com/meshnode/meshnode/internal/net/pipes"
 	"github.com/meshnode/meshnode/internal/net/rpc"
 	"github.com/meshnode/meshnode/protocol"
@@ -37,19 +37,15 @@ const (
 
 // Finder finds running scripts. Every exported field is required.
 type Finder struct {
-	Cluster  *cluster.Cluster
+	*delegation.Checker
 	Store    *storage.Store
-	Replicas *replica.Service
-	Jobs     *client.Client
 	Batch    *batch.Service
 	Endpoint *pipes.Endpoint // of sshserver.Protocol
 	// Members returns all known members, including removed ones.
 	Members func() []api.Admission
-	// Attempts returns the ranks of a job's scripts whose first ranks are on the given nodes.
-	Attempts func(ctx context.Context, job protocol.CID, first []peer.ID) []api.Attempt
-	Polls    *Polls
+	Polls   *Polls
 
-	delegation *sshserver.Delegation // see For
+	actsFor *rights.Delegation // see For
 }
 
 // Resolve returns the job that a user means to enter.
@@ -101,20 +97,6 @@ func (f *Finder) submitterRoles(ctx context.Context, member peer.ID, jobs []api.
 		f.FetchCertificate(ctx, member, jobs[at].Stewards)
 	}
 	return f.Cluster.Roles(member)
-}
-
-// FetchCertificate asks a job's coordinators for the certificate of its submitter. This node may lack that of a
-// member that is long absent or in another region.
-func (f *Finder) FetchCertificate(ctx context.Context, member peer.ID, coordinators []peer.ID) {
-	ctx, cancel := context.WithTimeout(ctx, rpc.CallWait)
-	defer cancel()
-	for _, source := range f.Cluster.Sources(coordinators) {
-		isKnown := len(f.Cluster.SignedRoles(member)) > 0
-		if isKnown || ctx.Err() != nil {
-			break
-		}
-		_ = f.Cluster.FetchChains(ctx, source, []peer.ID{member}) // a member without a certificate is not trusted
-	}
 }
 
 func (f *Finder) manifest(ctx context.Context, st api.JobStatus) (*protocol.Manifest, error) {

@@ -13,6 +13,7 @@ import (
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/base/lifetime"
+	"github.com/meshnode/meshnode/internal/core/job/rights"
 	"github.com/meshnode/meshnode/internal/feature/access/sshserver"
 	"github.com/meshnode/meshnode/internal/job/client"
 	"github.com/meshnode/meshnode/internal/job/jobquery"
@@ -83,7 +84,7 @@ func (s *search) poll(ctx context.Context) (none api.RunningTask, err error) {
 		m := s.target.manifest
 		return api.RunningTask{
 			Job: s.job, Name: m.Name, Task: s.target.key.String(), Node: node, NodeName: s.nameOf(node),
-			Port: m.Access.Port, Shell: m.Access.Shell, PortOnly: s.RightTo(m) == sshserver.RightPort,
+			Port: m.Access.Port, Shell: m.Access.Shell, PortOnly: s.RightTo(m) == rights.Port,
 			Rank: s.rank, Ranks: m.Ranks.Nodes,
 		}, nil
 	}
@@ -110,7 +111,7 @@ func (s *search) selectTask(ctx context.Context, st api.JobStatus) (*target, err
 	switch tasks := m.Stages[0].Tasks; {
 	case !m.Traits().Scripts:
 		return nil, fmt.Errorf("%w: job %s is not a script, and only the jobs of meshnode submit can be entered", api.ErrInput, s.job)
-	case s.RightTo(m) == sshserver.RightNone:
+	case s.RightTo(m) == rights.None:
 		return nil, s.NotShared(s.job)
 	case s.rank != 0 && m.Ranks.Nodes < 2:
 		return nil, cause.Reword(api.ErrUnknownTask, fmt.Sprintf("job %s runs on one node, so it has no rank %d", s.job, s.rank))
@@ -170,12 +171,12 @@ func (s *search) followRetry(ctx context.Context, st api.JobStatus) error {
 	return ended
 }
 
-// succeeds is like sshserver.Succeeds. It trusts no job whose manifest is unavailable.
+// succeeds is like rights.Succeeds. It trusts no job whose manifest is unavailable.
 func (s *search) succeeds(ctx context.Context, candidate, ended api.JobStatus) bool {
 	m, err := s.manifest(ctx, ended)
 	if err != nil {
 		return false
 	}
 	next, err := s.manifest(ctx, candidate)
-	return err == nil && sshserver.Succeeds(next, ended.Job, m)
+	return err == nil && rights.Succeeds(next, ended.Job, m)
 }

@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"github.com/meshnode/meshnode/api"
-	"github.com/meshnode/meshnode/internal/feature/access/sshserver"
+	"github.com/meshnode/meshnode/internal/core/job/rights"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -25,11 +25,11 @@ func (s *search) describeService(ctx context.Context, st api.JobStatus) (api.Run
 		return api.RunningTask{}, err
 	}
 	right := s.RightTo(m)
-	if right == sshserver.RightNone {
+	if right == rights.None {
 		return api.RunningTask{}, s.NotShared(s.job)
 	}
 	if err := s.checkRelease(ctx, s.job, s.workers(st)); err != nil {
 		return api.RunningTask{}, err
 	}
-	return api.RunningTask{Job: s.job, Name: m.Name, Port: m.Access.Port, PortOnly: right == sshserver.RightPort, Service: true}, nil
+	return api.RunningTask{Job: s.job, Name: m.Name, Port: m.Access.Port, PortOnly: right == rights.Port, Service: true}, nil
 }

@@ -16,6 +16,7 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/lifetime"
+	"github.com/meshnode/meshnode/internal/core/job/rights"
 	"github.com/meshnode/meshnode/internal/exec/attach"
 	"github.com/meshnode/meshnode/internal/feature/access/sshclient"
 	"github.com/meshnode/meshnode/protocol"
@@ -39,8 +40,8 @@ var loopbackNames = []string{"localhost", "127.0.0.1", "::1"}
 type connection struct {
 	run        *run
 	member     peer.ID
-	right      Right
-	delegation *Delegation // nil if the member acts for itself
+	right      rights.Right
+	delegation *rights.Delegation // nil if the member acts for itself
 	isMember   func(peer.ID) bool
 	abort      func() // cancels the context of serve, which drops the stream and every channel
 
@@ -177,7 +178,7 @@ func (c *connection) permittedPort(request []byte) (int, *ssh.OpenChannelError) 
 		return 0, refuse(ssh.Prohibited, "a forward leads only to the task's own ports; use the host localhost")
 	case port == 0:
 		return 0, refuse(sshclient.ReasonBadPort, "the job was submitted without a port; name one")
-	case c.right < RightShell && port != declared:
+	case c.right < rights.Shell && port != declared:
 		return 0, refuse(ssh.Prohibited, "the job shares only its port %d with this node", declared)
 	}
 	return port, nil

@@ -14,6 +14,7 @@ import (
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/frame"
 	"github.com/meshnode/meshnode/internal/base/lifetime"
+	"github.com/meshnode/meshnode/internal/core/job/rights"
 	"github.com/meshnode/meshnode/internal/feature/access/sshclient"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -27,11 +28,11 @@ type callingJob struct {
 	ended     chan struct{}
 }
 
-func (j callingJob) Confirm(context.Context, peer.ID, protocol.CID) (*Delegation, error) {
-	return &Delegation{Manifest: &protocol.Manifest{Submitter: j.submitter}}, j.err
+func (j callingJob) Confirm(context.Context, peer.ID, protocol.CID) (*rights.Delegation, error) {
+	return &rights.Delegation{Manifest: &protocol.Manifest{Submitter: j.submitter}}, j.err
 }
 
-func (j callingJob) AwaitEnd(ctx context.Context, _ *Delegation) error {
+func (j callingJob) AwaitEnd(ctx context.Context, _ *rights.Delegation) error {
 	lifetime.Await(ctx, j.ended)
 	return cmp.Or(ctx.Err(), api.ErrNoAccess)
 }
@@ -69,7 +70,7 @@ func TestTaskDoesNotGetItsWorkersRights(t *testing.T) {
 		"no share":    {shared(), callingJob{submitter: dave}, api.ErrNoAccess},
 		"no port":     {&protocol.Manifest{Submitter: alice}, callingJob{submitter: alice}, api.ErrNoAccess},
 		"ended":       {shared(), callingJob{submitter: alice, err: api.ErrNoAccess}, api.ErrNoAccess},
-		"unconfirmed": {shared(), callingJob{submitter: alice, err: ErrUnconfirmed}, ErrUnconfirmed},
+		"unconfirmed": {shared(), callingJob{submitter: alice, err: rights.ErrUnconfirmed}, rights.ErrUnconfirmed},
 	} {
 		w := newWorker(t, c.target)
 		w.Delegations = c.job
@@ -122,7 +123,7 @@ func TestDelegationRules(t *testing.T) {
 			roles:    map[peer.ID]string{alice: protocol.RoleSubmit, bob: protocol.RoleWork},
 		}
 		c.change(w)
-		d := &Delegation{Worker: bob, Manifest: &w.manifest}
+		d := &rights.Delegation{Worker: bob, Manifest: &w.manifest}
 		hasRole := func(id peer.ID, role string) bool { return w.roles[id] == role }
 		err := cmp.Or(d.CheckSigned(now, hasRole), d.CheckOpen(now, w.state))
 		if got := err == nil && d.IsListed(w.state); got != c.want {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/fanout"
+	"github.com/meshnode/meshnode/internal/core/job/rights"
 )
 
 const (
@@ -38,7 +39,7 @@ func (s *Server) Ports(ctx context.Context, member peer.ID) []api.Port {
 	defer cancel()
 	lists := make([][]api.Port, len(runs))
 	fanout.Each(len(runs), runs, func(i int, r *run) {
-		lists[i] = describePorts(tasks[i], r.manifest.Access.Port, r.listening(ctx), RightOf(r.manifest, member))
+		lists[i] = describePorts(tasks[i], r.manifest.Access.Port, r.listening(ctx), rights.Of(r.manifest, member))
 	})
 	return slices.Concat(lists...)
 }
@@ -55,15 +56,15 @@ func (r *run) listening(ctx context.Context) []int {
 }
 
 // describePorts returns the ports of a script that a member with a right may see.
-func describePorts(q Request, declared int, listening []int, right Right) []api.Port {
+func describePorts(q Request, declared int, listening []int, right rights.Right) []api.Port {
 	var own, others []api.Port
 	if declared != 0 {
 		own = []api.Port{{
 			Job: q.Job, Task: q.Task.String(), Port: declared, Declared: true,
-			Listening: slices.Contains(listening, declared), Allowed: right >= RightPort,
+			Listening: slices.Contains(listening, declared), Allowed: right >= rights.Port,
 		}}
 	}
-	if right < RightShell {
+	if right < rights.Shell {
 		return own
 	}
 	for _, port := range listening {

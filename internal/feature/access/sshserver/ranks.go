@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/meshnode/meshnode/internal/core/job/rights"
 	"github.com/meshnode/meshnode/internal/exec/attach"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -27,7 +28,7 @@ func (s *Server) ServeRank(ctx context.Context, stream Stream, m *protocol.Manif
 	timeout := time.AfterFunc(handshakeTimeout, abort)
 	defer timeout.Stop()
 	r := newRun(attached{t}, m, protocol.Key{})
-	c := &connection{run: r, member: stream.Peer(), right: RightShell, isMember: s.isMember, abort: abort}
+	c := &connection{run: r, member: stream.Peer(), right: rights.Shell, isMember: s.isMember, abort: abort}
 	if c.handshake(stream) == nil {
 		timeout.Stop()
 		c.serve(ctx)

@@ -5,6 +5,7 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/meshnode/meshnode/internal/core/job/rights"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -15,14 +16,14 @@ func TestOnlyMembersWithAShellReplaceAService(t *testing.T) {
 		return &protocol.Manifest{Submitter: by, Service: protocol.Service{Max: 1, Replaces: []protocol.CID{request.Job}}}
 	}
 	for by, want := range map[peer.ID]bool{alice: true, bob: true, carol: false, dave: false} {
-		if Replaces(roster{admin: dave}, update(by), request.Job, old) != want {
-			t.Errorf("the answer for a member with the right %d is %v", RightOf(old, by), !want)
+		if rights.Replaces(roster{admin: dave}, update(by), request.Job, old) != want {
+			t.Errorf("the answer for a member with the right %d is %v", rights.Of(old, by), !want)
 		}
 	}
-	if Replaces(roster{admin: dave}, update(alice), protocol.JobID(nil), old) {
+	if rights.Replaces(roster{admin: dave}, update(alice), protocol.JobID(nil), old) {
 		t.Error("an update replaces a service that it does not name")
 	}
-	if Replaces(roster{admin: dave}, update(alice), request.Job, shared()) {
+	if rights.Replaces(roster{admin: dave}, update(alice), request.Job, shared()) {
 		t.Error("an update replaces a job that is not a service")
 	}
 }
@@ -37,7 +38,7 @@ func (r roster) Revoked(id peer.ID) (removed, compromised bool) { return id == r
 
 func TestRemovalLetsOnlyAnAdminUpdateAService(t *testing.T) {
 	for by, want := range map[peer.ID]bool{carol: false, dave: true} {
-		if got := MayUpdate(roster{admin: dave, removed: alice}, shared(), by); got != want {
+		if got := rights.MayUpdate(roster{admin: dave, removed: alice}, shared(), by); got != want {
 			t.Errorf("%s: got %v, want %v", by, got, want)
 		}
 	}

@@ -19,6 +19,7 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/lifetime"
+	"github.com/meshnode/meshnode/internal/core/job/rights"
 	"github.com/meshnode/meshnode/internal/exec/attach"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -44,7 +45,7 @@ type Server struct {
 	// Closed keeps everyone out. It must be set before the first use.
 	Closed bool
 	// Delegations must be set before the first call of Serve.
-	Delegations Delegations
+	Delegations rights.Delegations
 
 	isMember func(peer.ID) bool
 
@@ -175,7 +176,7 @@ func (s *Server) admit(ctx context.Context, c *connection, q Request) byte {
 		return answerRemoved
 	case q.For.Defined():
 		d, err := s.Delegations.Confirm(ctx, c.member, q.For)
-		if errors.Is(err, ErrUnconfirmed) {
+		if errors.Is(err, rights.ErrUnconfirmed) {
 			return answerUnconfirmed
 		}
 		if err != nil {
@@ -184,9 +185,9 @@ func (s *Server) admit(ctx context.Context, c *connection, q Request) byte {
 		c.delegation = d
 		c.right = d.RightTo(c.run.manifest)
 	default:
-		c.right = RightOf(c.run.manifest, c.member)
+		c.right = rights.Of(c.run.manifest, c.member)
 	}
-	if c.right == RightNone {
+	if c.right == rights.None {
 		return answerRefused
 	}
 	return answerAdmitted

@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/core/job/rights"
 	"github.com/meshnode/meshnode/internal/exec/attach"
 	"github.com/meshnode/meshnode/internal/feature/access/sshclient"
 	"github.com/meshnode/meshnode/protocol"
@@ -37,7 +38,7 @@ type session struct {
 }
 
 func (c *connection) serveSession(ctx context.Context, request ssh.NewChannel) *ssh.OpenChannelError {
-	if c.right < RightShell {
+	if c.right < rights.Shell {
 		return refuse(ssh.Prohibited, "the job shares only its port with this node, and no shell")
 	}
 	if !c.run.channels.TryAcquire(1) {

@@ -7,20 +7,21 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/core/job/rights"
 	"github.com/meshnode/meshnode/protocol"
 )
 
 func TestRetries(t *testing.T) {
 	m := shared()
 	for who, trusted := range map[peer.ID]bool{alice: true, bob: true, carol: false, dave: false} {
-		next := &protocol.Manifest{Submitter: who, Retry: &protocol.Retry{Job: request.Job}, Access: Inherit(m, who)}
-		if got := Succeeds(next, request.Job, m); got != trusted {
+		next := &protocol.Manifest{Submitter: who, Retry: &protocol.Retry{Job: request.Job}, Access: rights.Inherit(m, who)}
+		if got := rights.Succeeds(next, request.Job, m); got != trusted {
 			t.Errorf("a retry by %s: got trusted = %t", who, got)
 		}
-		if got := RightOf(next, alice) == RightShell && RightOf(next, carol) == RightPort; got != trusted {
+		if got := rights.Of(next, alice) == rights.Shell && rights.Of(next, carol) == rights.Port; got != trusted {
 			t.Errorf("a retry by %s has the access %+v", who, next.Access)
 		}
-		if Succeeds(next, protocol.JobID(nil), m) {
+		if rights.Succeeds(next, protocol.JobID(nil), m) {
 			t.Error("it succeeds another job too")
 		}
 	}
@@ -28,13 +29,13 @@ func TestRetries(t *testing.T) {
 
 func TestCheck(t *testing.T) {
 	everyone := []string{api.Everyone}
-	ok(t, Check(shared().Access))
-	ok(t, Check(protocol.Access{ShareShell: everyone}))
+	ok(t, rights.Check(shared().Access))
+	ok(t, rights.Check(protocol.Access{ShareShell: everyone}))
 	for _, bad := range []protocol.Access{
 		{Port: -1}, {Port: 1 << 16}, {SharePort: everyone}, {ShareShell: []string{"bob"}},
-		{ShareShell: slices.Repeat(everyone, MaxShares+1)},
+		{ShareShell: slices.Repeat(everyone, rights.MaxShares+1)},
 	} {
-		if Check(bad) == nil {
+		if rights.Check(bad) == nil {
 			t.Errorf("%+v is accepted", bad)
 		}
 	}

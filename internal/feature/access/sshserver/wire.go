@@ -13,6 +13,7 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/frame"
+	"github.com/meshnode/meshnode/internal/core/job/rights"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -69,9 +70,9 @@ func (q Request) frameKind() frame.Kind {
 // Refusal returns the error for a caller that has no right to the task.
 func (q Request) Refusal() error {
 	if q.For.Defined() {
-		return notDelegated(q.Job)
+		return rights.NotDelegated(q.Job)
 	}
-	return NotShared(q.Job)
+	return rights.NotShared(q.Job)
 }
 
 // Bounded implements protocol.Question.
@@ -121,16 +122,11 @@ func Enter(stream io.ReadWriter, q Request) error {
 	case answerBusy:
 		return ErrBusy
 	case answerUnconfirmed:
-		return ErrUnconfirmed
+		return rights.ErrUnconfirmed
 	case answerRemoved:
 		return fmt.Errorf("%w: %s", api.ErrNoAccess, notMember)
 	}
 	return q.Refusal()
-}
-
-// NotShared returns the error for a member that has no right to a job.
-func NotShared(job protocol.CID) error {
-	return fmt.Errorf("%w: job %s is not shared with this node; its submitter can allow that with --share", api.ErrNoAccess, job)
 }
 
 // readRequest may read beyond the request, since the caller sends no more before it has the answer.

@@ -54,6 +54,7 @@ func Run(job api.JobSpec, inputs map[string]string, funcs map[string]task.Func) 
 		return Result{}, err
 	}
 	r := task.NewRunner(task.Config{Store: b, Inputs: b, Funcs: funcs, Dir: dir})
+	r.Parquet = rowgroups.Read
 	results, err := runAll(r, b, m)
 	if err != nil {
 		return Result{}, err
@@ -205,7 +206,7 @@ func (b *blocks) split(ctx context.Context, s *api.StageSpec, cut storage.Cut, i
 		}
 		sources = append(sources, storage.Source{Root: root, Name: name})
 	}
-	cutInputs, _ := rowgroups.Cutter(s)
+	cutInputs, _ := submit.Cutter(s, rowgroups.Cut)
 	table, t, err := cutInputs(ctx, b, b, sources, cut)
 	return submit.SplitTable{CID: table, Count: t.Count}, err
 }

@@ -15,8 +15,9 @@ import (
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/fanout"
 	"github.com/meshnode/meshnode/internal/base/lifetime"
+	"github.com/meshnode/meshnode/internal/core/job/delegation"
+	"github.com/meshnode/meshnode/internal/core/job/rights"
 	"github.com/meshnode/meshnode/internal/data/replica"
-	"github.com/meshnode/meshnode/internal/feature/access/sshserver"
 	"github.com/meshnode/meshnode/internal/job/client"
 	"github.com/meshnode/meshnode/internal/job/service"
 	"github.com/meshnode/meshnode/internal/net/cluster"
@@ -47,7 +48,7 @@ type Control struct {
 	Replicas     *replica.Service
 	Jobs         *client.Client
 	Coordinators Coordinators
-	Delegations  sshserver.Delegations
+	Delegations  *delegation.Checker
 }
 
 // Register registers the handlers of its RPCs.
@@ -62,7 +63,7 @@ func (c *Control) demand(ctx context.Context, from peer.ID, q *service.Demand) (
 	if m == nil {
 		return &protocol.PlainAnswer{}, api.ErrUnknownJob
 	}
-	right := sshserver.RightOf(m, from)
+	right := rights.Of(m, from)
 	if q.For.Defined() {
 		d, err := c.Delegations.Confirm(ctx, from, q.For)
 		if err != nil {
@@ -70,8 +71,8 @@ func (c *Control) demand(ctx context.Context, from peer.ID, q *service.Demand) (
 		}
 		right = d.RightTo(m)
 	}
-	if right == sshserver.RightNone {
-		return &protocol.PlainAnswer{}, sshserver.NotShared(q.Job)
+	if right == rights.None {
+		return &protocol.PlainAnswer{}, rights.NotShared(q.Job)
 	}
 	c.Coordinators.Demand(ctx, q.Job, scheduler.Balancer{Node: from, ID: q.Balancer}, q.Open)
 	return &protocol.PlainAnswer{}, nil
@@ -93,7 +94,7 @@ func (c *Control) handOver(ctx context.Context, from peer.ID, h *scheduler.Hando
 	if removed, _ := c.Cluster.Revoked(m.Submitter); removed && len(c.Cluster.SignedRoles(next.Submitter)) == 0 {
 		_ = c.Cluster.FetchChains(ctx, from, []peer.ID{next.Submitter}) // without a certificate, it is no admin
 	}
-	if !sshserver.Replaces(c.Cluster, next, h.Job, m) {
+	if !rights.Replaces(c.Cluster, next, h.Job, m) {
 		return &protocol.PlainAnswer{}, fmt.Errorf("job %s may not replace job %s", h.Successor, h.Job)
 	}
 	c.Coordinators.HandOver(ctx, *h, next.Created)

@@ -17,8 +17,8 @@ import (
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/base/lifetime"
+	"github.com/meshnode/meshnode/internal/core/job/rights"
 	"github.com/meshnode/meshnode/internal/feature/access/sshclient"
-	"github.com/meshnode/meshnode/internal/feature/access/sshserver"
 	"github.com/meshnode/meshnode/internal/job/client"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -33,7 +33,7 @@ const (
 // Watch follows one service through its updates.
 //
 // Invariant: each of its versions is the job that the user named, or is linked to an earlier one by a signed
-// manifest; see sshserver.Replaces.
+// manifest; see rights.Replaces.
 type Watch struct {
 	watcher *Watcher
 	pool    *sshclient.Pool
@@ -171,8 +171,8 @@ func (w *Watch) follow(ctx context.Context, from *version, job protocol.CID) *ve
 		w.watcher.Finder.FetchCertificate(ctx, v.manifest.Submitter, v.state.Stewards)
 	}
 
-	isSuccessor := sshserver.Replaces(roster, v.manifest, from.job, from.manifest)
-	isPredecessor := sshserver.Replaces(roster, from.manifest, job, v.manifest) && !v.state.State.Ended()
+	isSuccessor := rights.Replaces(roster, v.manifest, from.job, from.manifest)
+	isPredecessor := rights.Replaces(roster, from.manifest, job, v.manifest) && !v.state.State.Ended()
 	if (isSuccessor || isPredecessor) && w.watcher.mayConnect(v) {
 		at := 0
 		if isPredecessor {

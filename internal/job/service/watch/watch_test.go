@@ -12,6 +12,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/core/job/delegation"
 	"github.com/meshnode/meshnode/internal/feature/access/locate"
 	"github.com/meshnode/meshnode/internal/job/client"
 	"github.com/meshnode/meshnode/internal/job/jobtest"
@@ -55,7 +56,7 @@ func withFixture(t *testing.T, test func(t *testing.T, f *fixture)) {
 			jobs := client.New(client.Config{Cluster: m.Cluster, Local: &f.states, Group: m.Group, Logger: m.Logger})
 			rpc.Handle(m.Wire, service.ReplicasCall, serveOneReplica)
 			if m.Index == self {
-				finder := &locate.Finder{Cluster: m.Cluster, Jobs: jobs}
+				finder := &locate.Finder{Checker: &delegation.Checker{Cluster: m.Cluster, Jobs: jobs}}
 				finder.Store, finder.Replicas = jobtest.Storage(t, m)
 				f.watcher.Finder = finder
 			}

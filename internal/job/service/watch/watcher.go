@@ -15,9 +15,9 @@ import (
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/base/fanout"
+	"github.com/meshnode/meshnode/internal/core/job/rights"
 	"github.com/meshnode/meshnode/internal/data/replica"
 	"github.com/meshnode/meshnode/internal/feature/access/locate"
-	"github.com/meshnode/meshnode/internal/feature/access/sshserver"
 	"github.com/meshnode/meshnode/internal/job/service"
 	"github.com/meshnode/meshnode/internal/net/cluster"
 	"github.com/meshnode/meshnode/internal/net/rpc"
@@ -73,7 +73,7 @@ func (wr *Watcher) manifest(ctx context.Context, job protocol.CID, holders []pee
 }
 
 func (wr *Watcher) mayConnect(v *version) bool {
-	return wr.Finder.RightTo(v.manifest) != sshserver.RightNone
+	return wr.Finder.RightTo(v.manifest) != rights.None
 }
 
 // mayWork reports whether a node may have replicas. A job's state is unsigned, and any member may have reported it.

@@ -1,0 +1,72 @@
+package core
+
+import (
+	"context"
+	"math/rand/v2"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/meshnode/meshnode/internal/data/entries"
+	"github.com/meshnode/meshnode/internal/data/exchange"
+	"github.com/meshnode/meshnode/internal/net/cluster"
+	"github.com/meshnode/meshnode/internal/net/mesh"
+	"github.com/meshnode/meshnode/internal/net/pipes"
+	"github.com/meshnode/meshnode/internal/net/rpc"
+	"github.com/meshnode/meshnode/protocol"
+)
+
+func (n *Node) openNetwork() (err error) {
+	c, faults, boot := n.Config, n.Config.Faults, rand.Uint64()|1
+	n.Clock.Skew = faults.Skew
+	n.Mesh, err = mesh.New(mesh.Config{
+		Dir: c.Path(MeshDir), Name: c.Name, Version: c.Version, Listen: c.Listen, Announce: c.Announce, Join: c.Join, Region: c.Region,
+		Holds: n.describeData, Bootstrap: c.Bootstrap, NoNAT: c.NoNAT, NoRelay: c.NoRelay, MDNS: c.MDNS, Portable: c.Portable,
+		Refused: n.Refused.Refuse, Boot: boot, Slots: c.Slots, NoDHTRefresh: c.Testing, Volatile: c.Testing, Calm: c.detectorSlowdown(),
+		GreetGap: faults.GreetRest, Seen: faults.Seen, Clock: n.Clock.Local, Transport: faults.Transport, Watch: faults.watch(), Logger: c.Logger,
+	})
+	if err != nil {
+		return err
+	}
+	m := n.Mesh
+	n.Exchange = exchange.New(exchange.Config{Host: m.Host(), Store: n.Store, Logger: c.Logger, Allow: m.IsMember, While: m.While})
+	n.Wire = rpc.New(rpc.Config{
+		Host: m.Host(), Logger: c.Logger, Allow: m.IsMember, Refused: n.Refused.Refuse,
+		Alive: m.Alive, Changed: m.Changed, While: m.While, Expect: m.Expect, RoundTrip: m.RoundTrip,
+		HeardFrom: m.HeardFrom, Congested: n.Exchange.Congested, Progress: n.Exchange.LastReceived,
+		Receive: func(ctx context.Context, from peer.ID, message protocol.Message) {
+			n.Engine.Receive(ctx, from, message)
+		},
+		About: func() protocol.Answerer {
+			return protocol.Answerer{Boot: boot, Clock: n.Clock.Local(), Draining: n.Cluster.Leaving()}
+		},
+	})
+	n.Cluster = cluster.New(cluster.Config{
+		Membership: m, Wire: n.Wire, Clock: &n.Clock, Refused: &n.Refused, Group: n.Group, Logger: c.Logger,
+		Name: c.Name, Capabilities: c.capabilities(), Funcs: c.funcIDs(), Rate: n.Exchange.Rate,
+	})
+	n.Cluster.LoadKnown(c.Path(MeshDir))
+	n.Pipes = pipes.New(n.Cluster, n.Group)
+	return nil
+}
+
+// describeData describes what this node would lose by abandoning its mesh, or returns "".
+func (n *Node) describeData() (string, error) {
+	names, err := entries.CountLive(n.Store.Entries())
+	jobs, jobsErr := n.Ledgers.Jobs()
+	blocks, _ := n.Store.Stats()
+	var parts []string
+	add := func(count int, singular, plural string) {
+		if count == 1 {
+			parts = append(parts, "1 "+singular)
+		} else if count > 1 {
+			parts = append(parts, fmt.Sprintf("%d %s", count, plural))
+		}
+	}
+	add(names, "name of a file, key or pin", "names of files, keys and pins")
+	add(len(jobs), "job", "jobs")
+	add(int(blocks), "block of files", "blocks of files")
+	return strings.Join(parts, ", "), errors.Join(err, jobsErr)
+}

@@ -1,0 +1,27 @@
+package scriptrun
+
+import (
+	"context"
+
+	"github.com/meshnode/meshnode/internal/exec/command"
+	"github.com/meshnode/meshnode/internal/exec/task"
+)
+
+// Leftovers keeps the files that scripts do not return; see package leftover.
+type Leftovers interface {
+	// Prepare returns where a run may write them. The caller must call done after the run.
+	Prepare(w task.Work) (to command.Leftovers, done func())
+}
+
+// leftoversHook tells a command.Batch where to keep the files that it does not return. Any other program returns
+// its files itself.
+func leftoversHook(_ context.Context, s *scriptRun) (cleanup func(), err error) {
+	batch, isBatch := s.run.Program.(command.Batch)
+	if !isBatch || s.leftovers == nil {
+		return nil, nil
+	}
+
+	batch.Leftovers, cleanup = s.leftovers.Prepare(s.work)
+	s.run.Program = batch
+	return cleanup, nil
+}
