@@ -3,7 +3,7 @@ package api
 import (
 	"errors"
 
-	"github.com/meshnode/meshnode/internal/sys/disk"
+	"github.com/meshnode/meshnode/internal/base/disk"
 	"github.com/meshnode/meshnode/protocol"
 )
 

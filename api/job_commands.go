@@ -62,7 +62,7 @@ type ProgramFile struct {
 }
 
 // OutputChunk is part of the live output of one run of a script. The chunks of a run form a
-// sequence of reports without returned files (see internal/exec/shellcmd).
+// sequence of reports without returned files (see internal/core/task/shellcmd).
 type OutputChunk struct {
 	Index  int    `json:"index"`  // of the task in its stage
 	Worker string `json:"worker"` // the node's ID

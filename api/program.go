@@ -12,7 +12,7 @@ type ProgramSpec struct {
 	Path    string               `json:"path,omitempty"`    // a .wasm or .go file, or an executable
 	Command string               `json:"command,omitempty"` // the command of an exec program
 	// Errands makes an exec program read a sequence of commands, each with its input, and write a
-	// report for each (see internal/exec/shellcmd). Command is then the name shown to users.
+	// report for each (see internal/core/task/shellcmd). Command is then the name shown to users.
 	Errands bool `json:"errands,omitempty"`
 	// Resident makes an exec program serve many tasks in one process, through frames on its standard
 	// streams; see docs/reference/programs.md.

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/meshnode/meshnode/api"
-	"github.com/meshnode/meshnode/internal/job/batch"
-	"github.com/meshnode/meshnode/internal/job/leftover"
+	"github.com/meshnode/meshnode/internal/core/job/batch"
+	"github.com/meshnode/meshnode/internal/feature/commands/leftover"
 	"github.com/meshnode/meshnode/protocol"
 )
 

@@ -1,6 +1,6 @@
 package node
 
-import "github.com/meshnode/meshnode/internal/data/resultcache"
+import "github.com/meshnode/meshnode/internal/feature/resultcache"
 
 // Cache holds results that programs have computed, for 30 days. Unlike a key's value, a result may
 // be large, and may be lost. See [resultcache.Cache].

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/meshnode/meshnode/internal/data/resultcache"
+	"github.com/meshnode/meshnode/internal/feature/resultcache"
 )
 
 func TestCache(t *testing.T) {

@@ -8,15 +8,15 @@ import (
 	"time"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/base/cgroup"
+	"github.com/meshnode/meshnode/internal/base/machine"
 	"github.com/meshnode/meshnode/internal/core"
-	"github.com/meshnode/meshnode/internal/doctor/checkup"
-	"github.com/meshnode/meshnode/internal/doctor/machine"
-	"github.com/meshnode/meshnode/internal/exec/sandbox"
-	"github.com/meshnode/meshnode/internal/exec/subprocess"
-	"github.com/meshnode/meshnode/internal/exec/tenant"
-	"github.com/meshnode/meshnode/internal/net/mesh"
-	"github.com/meshnode/meshnode/internal/net/mesh/nat"
-	"github.com/meshnode/meshnode/internal/sys/cgroup"
+	"github.com/meshnode/meshnode/internal/core/net/mesh"
+	"github.com/meshnode/meshnode/internal/core/net/mesh/nat"
+	"github.com/meshnode/meshnode/internal/feature/doctor/checkup"
+	"github.com/meshnode/meshnode/internal/feature/sandbox"
+	"github.com/meshnode/meshnode/internal/feature/sandbox/tenant"
+	"github.com/meshnode/meshnode/internal/feature/subprocess"
 	"github.com/meshnode/meshnode/protocol"
 )
 

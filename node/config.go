@@ -6,9 +6,9 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/core"
-	"github.com/meshnode/meshnode/internal/exec/released"
+	"github.com/meshnode/meshnode/internal/core/net/mesh"
 	"github.com/meshnode/meshnode/internal/feature/commands"
-	"github.com/meshnode/meshnode/internal/net/mesh"
+	"github.com/meshnode/meshnode/internal/feature/commands/released"
 	"github.com/meshnode/meshnode/protocol"
 )
 

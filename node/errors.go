@@ -3,8 +3,8 @@ package node
 import (
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/core"
-	"github.com/meshnode/meshnode/internal/net/mesh/auth"
-	"github.com/meshnode/meshnode/internal/net/mesh/datadir"
+	"github.com/meshnode/meshnode/internal/core/net/mesh/auth"
+	"github.com/meshnode/meshnode/internal/core/net/mesh/datadir"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage"
 )

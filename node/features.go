@@ -3,24 +3,24 @@ package node
 import (
 	"fmt"
 
+	"github.com/meshnode/meshnode/internal/base/cgroup"
+	"github.com/meshnode/meshnode/internal/compat/ipfs"
 	"github.com/meshnode/meshnode/internal/core"
-	"github.com/meshnode/meshnode/internal/data/ipfs"
-	"github.com/meshnode/meshnode/internal/doctor/events"
-	"github.com/meshnode/meshnode/internal/exec/command"
-	"github.com/meshnode/meshnode/internal/exec/resource"
-	"github.com/meshnode/meshnode/internal/exec/sandbox"
-	"github.com/meshnode/meshnode/internal/exec/subprocess"
+	"github.com/meshnode/meshnode/internal/core/task/resource"
 	"github.com/meshnode/meshnode/internal/feature/commands"
+	"github.com/meshnode/meshnode/internal/feature/commands/command"
+	"github.com/meshnode/meshnode/internal/feature/commands/leftover"
 	"github.com/meshnode/meshnode/internal/feature/commands/scriptrun"
+	"github.com/meshnode/meshnode/internal/feature/doctor/events"
 	"github.com/meshnode/meshnode/internal/feature/environments"
 	"github.com/meshnode/meshnode/internal/feature/images"
+	"github.com/meshnode/meshnode/internal/feature/ranks"
+	"github.com/meshnode/meshnode/internal/feature/sandbox"
+	"github.com/meshnode/meshnode/internal/feature/subprocess"
 	"github.com/meshnode/meshnode/internal/feature/subprocess/launch"
 	"github.com/meshnode/meshnode/internal/feature/tables"
 	"github.com/meshnode/meshnode/internal/feature/tree"
 	"github.com/meshnode/meshnode/internal/feature/wasm"
-	"github.com/meshnode/meshnode/internal/job/leftover"
-	"github.com/meshnode/meshnode/internal/job/ranks"
-	"github.com/meshnode/meshnode/internal/sys/cgroup"
 )
 
 // This file gives each feature its part of the node's configuration. The list of features is in services.go.

@@ -4,8 +4,8 @@ import (
 	"context"
 
 	"github.com/meshnode/meshnode/api"
-	"github.com/meshnode/meshnode/internal/exec/task"
-	"github.com/meshnode/meshnode/internal/pool/mapfunc"
+	"github.com/meshnode/meshnode/internal/core/pool/mapfunc"
+	"github.com/meshnode/meshnode/internal/core/task"
 )
 
 // Types of maps.

@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/meshnode/meshnode/internal/net/mesh"
-	"github.com/meshnode/meshnode/internal/net/rpc"
+	"github.com/meshnode/meshnode/internal/core/net/mesh"
+	"github.com/meshnode/meshnode/internal/core/net/rpc"
 	"github.com/meshnode/meshnode/internal/testkit/needs"
 	"github.com/meshnode/meshnode/protocol"
 )

@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/meshnode/meshnode/api"
-	"github.com/meshnode/meshnode/internal/data/ipfs"
+	"github.com/meshnode/meshnode/internal/compat/ipfs"
 	"github.com/meshnode/meshnode/protocol"
 )
 

@@ -5,8 +5,8 @@ import (
 	"io"
 
 	"github.com/meshnode/meshnode/api"
-	"github.com/meshnode/meshnode/internal/job/jobquery"
-	"github.com/meshnode/meshnode/internal/job/runnable"
+	"github.com/meshnode/meshnode/internal/core/job/jobquery"
+	"github.com/meshnode/meshnode/internal/core/job/runnable"
 	"github.com/meshnode/meshnode/protocol"
 )
 

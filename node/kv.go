@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/meshnode/meshnode/api"
-	"github.com/meshnode/meshnode/internal/data/register"
+	"github.com/meshnode/meshnode/internal/core/data/register"
 )
 
 // Value is a key with its value. See [api.Value].

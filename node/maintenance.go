@@ -12,7 +12,7 @@ import (
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/lifetime"
 	"github.com/meshnode/meshnode/internal/core"
-	"github.com/meshnode/meshnode/internal/data/repair"
+	"github.com/meshnode/meshnode/internal/core/data/repair"
 	"github.com/meshnode/meshnode/storage"
 )
 

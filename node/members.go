@@ -7,11 +7,11 @@ import (
 	"strings"
 
 	"github.com/meshnode/meshnode/api"
-	"github.com/meshnode/meshnode/internal/doctor/checkup"
-	"github.com/meshnode/meshnode/internal/net/cluster"
-	"github.com/meshnode/meshnode/internal/net/mesh"
-	"github.com/meshnode/meshnode/internal/net/mesh/auth"
-	"github.com/meshnode/meshnode/internal/net/mesh/dial"
+	"github.com/meshnode/meshnode/internal/core/net/cluster"
+	"github.com/meshnode/meshnode/internal/core/net/mesh"
+	"github.com/meshnode/meshnode/internal/core/net/mesh/auth"
+	"github.com/meshnode/meshnode/internal/core/net/mesh/dial"
+	"github.com/meshnode/meshnode/internal/feature/doctor/checkup"
 )
 
 // Types of the mesh's members.

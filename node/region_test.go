@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/meshnode/meshnode/internal/net/mesh/region"
+	"github.com/meshnode/meshnode/internal/core/net/mesh/region"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage"
 )
@@ -186,7 +186,10 @@ func TestAddedFileOutlivesItsRegion(t *testing.T) {
 	added, err := home[0].Add(t.Context(), path, nil)
 	must(t, err)
 	waitFor(t, "a copy is made elsewhere", func() bool {
-		return slices.ContainsFunc(attic, func(n *Node) bool { whole, err := n.core.Store.Complete(t.Context(), added.CID); return err == nil && whole })
+		return slices.ContainsFunc(attic, func(n *Node) bool {
+			whole, err := n.core.Store.Complete(t.Context(), added.CID)
+			return err == nil && whole
+		})
 	})
 	for _, n := range home {
 		n.Kill()

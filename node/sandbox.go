@@ -3,9 +3,9 @@ package node
 import (
 	"fmt"
 
-	"github.com/meshnode/meshnode/internal/exec/released"
-	"github.com/meshnode/meshnode/internal/exec/sandbox"
-	"github.com/meshnode/meshnode/internal/exec/tenant"
+	"github.com/meshnode/meshnode/internal/feature/commands/released"
+	"github.com/meshnode/meshnode/internal/feature/sandbox"
+	"github.com/meshnode/meshnode/internal/feature/sandbox/tenant"
 )
 
 // Sandbox configures the confinement of native commands. With the zero value, a command can read the

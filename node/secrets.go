@@ -2,7 +2,7 @@ package node
 
 import (
 	"github.com/meshnode/meshnode/api"
-	"github.com/meshnode/meshnode/internal/exec/secret"
+	"github.com/meshnode/meshnode/internal/core/task/secret"
 )
 
 // SecretInfo describes a stored secret. See [api.SecretInfo].

@@ -6,18 +6,18 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/pnet"
 
+	"github.com/meshnode/meshnode/internal/compat/ipfs"
 	"github.com/meshnode/meshnode/internal/core"
-	"github.com/meshnode/meshnode/internal/data/ipfs"
-	"github.com/meshnode/meshnode/internal/doctor/actors"
-	"github.com/meshnode/meshnode/internal/doctor/events"
-	"github.com/meshnode/meshnode/internal/doctor/idle"
-	"github.com/meshnode/meshnode/internal/exec/envcache"
-	"github.com/meshnode/meshnode/internal/exec/sandbox"
-	"github.com/meshnode/meshnode/internal/exec/tenant"
 	"github.com/meshnode/meshnode/internal/feature/access"
+	"github.com/meshnode/meshnode/internal/feature/actors"
 	"github.com/meshnode/meshnode/internal/feature/commands"
-	"github.com/meshnode/meshnode/internal/job/leftover"
-	"github.com/meshnode/meshnode/internal/job/service/watch"
+	"github.com/meshnode/meshnode/internal/feature/commands/leftover"
+	"github.com/meshnode/meshnode/internal/feature/doctor/events"
+	"github.com/meshnode/meshnode/internal/feature/doctor/idle"
+	"github.com/meshnode/meshnode/internal/feature/environments/envcache"
+	"github.com/meshnode/meshnode/internal/feature/sandbox"
+	"github.com/meshnode/meshnode/internal/feature/sandbox/tenant"
+	"github.com/meshnode/meshnode/internal/feature/services/watch"
 )
 
 // Directories of features in a node's directory.

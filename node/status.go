@@ -4,7 +4,7 @@ import (
 	"os"
 
 	"github.com/meshnode/meshnode/api"
-	"github.com/meshnode/meshnode/internal/sys/proc"
+	"github.com/meshnode/meshnode/internal/base/proc"
 )
 
 // Status describes a node. See [api.Status].

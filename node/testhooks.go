@@ -4,8 +4,8 @@ import (
 	"context"
 
 	"github.com/meshnode/meshnode/internal/core"
-	"github.com/meshnode/meshnode/internal/data/content"
-	"github.com/meshnode/meshnode/internal/data/replica"
+	"github.com/meshnode/meshnode/internal/core/data/content"
+	"github.com/meshnode/meshnode/internal/core/data/replica"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage"
 )

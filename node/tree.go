@@ -6,10 +6,10 @@ import (
 	"io/fs"
 	"time"
 
-	"github.com/meshnode/meshnode/internal/data/lease"
-	"github.com/meshnode/meshnode/internal/data/meshfs"
-	"github.com/meshnode/meshnode/internal/data/meshfs/namespace"
-	"github.com/meshnode/meshnode/internal/data/meshfs/treewalk"
+	"github.com/meshnode/meshnode/internal/core/data/lease"
+	"github.com/meshnode/meshnode/internal/core/data/meshfs"
+	"github.com/meshnode/meshnode/internal/core/data/meshfs/namespace"
+	"github.com/meshnode/meshnode/internal/core/data/meshfs/treewalk"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage"
 )

@@ -7,8 +7,8 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/meshnode/meshnode/internal/data/meshfs/namespace"
-	"github.com/meshnode/meshnode/internal/job/client"
+	"github.com/meshnode/meshnode/internal/core/data/meshfs/namespace"
+	"github.com/meshnode/meshnode/internal/core/job/client"
 	"github.com/meshnode/meshnode/protocol"
 )
 

@@ -53,7 +53,7 @@ type JobState struct {
 	Mode       Mode            `cbor:"27,keyasint"`
 	Require    Require         `cbor:"28,keyasint"`           // omitted in job listings
 	Region     string          `cbor:"29,keyasint"`           // region whose members coordinate the job
-	Errands    bool            `cbor:"30,keyasint,omitempty"` // the results are command reports (see internal/exec/shellcmd)
+	Errands    bool            `cbor:"30,keyasint,omitempty"` // the results are command reports (see internal/core/task/shellcmd)
 	Unwell     int             `cbor:"31,keyasint,omitempty"` // failed commands of such a job
 	RetryOf    CID             `cbor:"42,keyasint,omitzero"`  // see Manifest.Retry
 	// CommandsDone counts the commands of such a job that have ended, including failed ones.

@@ -87,12 +87,12 @@ type Program struct {
 	Module  CID         `cbor:"module"`            // Wasm; Binary: the executable
 	Command string      `cbor:"command,omitempty"` // Exec
 	// Errands makes an Exec program read a sequence of commands, each with its input, and write a
-	// report for each (see internal/exec/shellcmd). Command is then the name shown to users.
+	// report for each (see internal/core/task/shellcmd). Command is then the name shown to users.
 	Errands bool   `cbor:"errands,omitempty"`
 	Func    string `cbor:"func,omitempty"`  // Func: NAME@VERSION; Builtin, Binary: NAME
 	Args    []byte `cbor:"args,omitempty"`  // Func, Builtin, Binary
 	Files   []File `cbor:"files,omitempty"` // placed in the task's working directory
-	// Resident makes an Exec program serve many tasks in one process (see internal/exec/resident).
+	// Resident makes an Exec program serve many tasks in one process (see internal/feature/commands/resident).
 	Resident bool `cbor:"resident,omitempty"`
 	// Platform is the GOOS/GOARCH of a Binary program.
 	Platform string `cbor:"platform,omitempty"`

@@ -11,7 +11,7 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
-	"github.com/meshnode/meshnode/internal/sys/disk/budget"
+	"github.com/meshnode/meshnode/internal/base/disk/budget"
 	"github.com/meshnode/meshnode/internal/testkit/replay"
 	"github.com/meshnode/meshnode/protocol"
 )

@@ -4,7 +4,7 @@ import (
 	"errors"
 	"testing"
 
-	"github.com/meshnode/meshnode/internal/ipld/dag/dagtest"
+	"github.com/meshnode/meshnode/internal/core/data/dag/dagtest"
 	"github.com/meshnode/meshnode/protocol"
 )
 

@@ -4,7 +4,7 @@ import (
 	"context"
 	"io"
 
-	"github.com/meshnode/meshnode/internal/ipld/car"
+	"github.com/meshnode/meshnode/internal/core/data/car"
 	"github.com/meshnode/meshnode/protocol"
 )
 

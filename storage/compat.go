@@ -6,8 +6,8 @@ import (
 	"io"
 	"os"
 
-	"github.com/meshnode/meshnode/internal/ipld/dag"
-	"github.com/meshnode/meshnode/internal/ipld/split"
+	"github.com/meshnode/meshnode/internal/core/data/dag"
+	"github.com/meshnode/meshnode/internal/core/data/split"
 	"github.com/meshnode/meshnode/protocol"
 )
 

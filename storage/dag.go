@@ -3,7 +3,7 @@ package storage
 import (
 	"context"
 
-	"github.com/meshnode/meshnode/internal/ipld/dag"
+	"github.com/meshnode/meshnode/internal/core/data/dag"
 	"github.com/meshnode/meshnode/protocol"
 )
 

@@ -6,7 +6,7 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/meshnode/meshnode/internal/sys/disk"
+	"github.com/meshnode/meshnode/internal/base/disk"
 	"github.com/meshnode/meshnode/protocol"
 )
 

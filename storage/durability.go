@@ -11,7 +11,7 @@ import (
 
 	flatfs "github.com/ipfs/go-ds-flatfs"
 
-	"github.com/meshnode/meshnode/internal/sys/disk"
+	"github.com/meshnode/meshnode/internal/base/disk"
 )
 
 // The modification time of syncedFile is the time up to which all writes are on disk. After an

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/meshnode/meshnode/internal/ipld/dag/dagtest"
+	"github.com/meshnode/meshnode/internal/core/data/dag/dagtest"
 )
 
 // TestHoleInTheLog erases a part of the write-ahead log that a later record claims was synced, as a

@@ -4,8 +4,8 @@ import (
 	"context"
 	"io"
 
-	"github.com/meshnode/meshnode/internal/ipld/dag"
-	"github.com/meshnode/meshnode/internal/ipld/unixfs"
+	"github.com/meshnode/meshnode/internal/core/data/dag"
+	"github.com/meshnode/meshnode/internal/core/data/unixfs"
 	"github.com/meshnode/meshnode/protocol"
 )
 

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"sync"
 
-	"github.com/meshnode/meshnode/internal/ipld/extent"
+	"github.com/meshnode/meshnode/internal/core/data/extent"
 	"github.com/meshnode/meshnode/protocol"
 )
 

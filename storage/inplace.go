@@ -7,9 +7,9 @@ import (
 	"os"
 	"slices"
 
-	"github.com/meshnode/meshnode/internal/ipld/dag"
-	"github.com/meshnode/meshnode/internal/ipld/extent"
-	"github.com/meshnode/meshnode/internal/ipld/unixfs"
+	"github.com/meshnode/meshnode/internal/core/data/dag"
+	"github.com/meshnode/meshnode/internal/core/data/extent"
+	"github.com/meshnode/meshnode/internal/core/data/unixfs"
 )
 
 // ErrChanged means that a file that is read in place was overwritten or truncated.

@@ -13,7 +13,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/meshnode/meshnode/internal/ipld/dag/dagtest"
+	"github.com/meshnode/meshnode/internal/core/data/dag/dagtest"
 	"github.com/meshnode/meshnode/protocol"
 )
 

@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"os"
 
-	"github.com/meshnode/meshnode/internal/ipld/unixfs"
-	"github.com/meshnode/meshnode/internal/sys/disk"
+	"github.com/meshnode/meshnode/internal/base/disk"
+	"github.com/meshnode/meshnode/internal/core/data/unixfs"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage/internal/joined"
 )

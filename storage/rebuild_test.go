@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/meshnode/meshnode/internal/ipld/dag/dagtest"
+	"github.com/meshnode/meshnode/internal/core/data/dag/dagtest"
 	"github.com/meshnode/meshnode/protocol"
 )
 

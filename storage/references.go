@@ -7,7 +7,7 @@ import (
 	"slices"
 	"syscall"
 
-	"github.com/meshnode/meshnode/internal/ipld/extent"
+	"github.com/meshnode/meshnode/internal/core/data/extent"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage/internal/recent"
 )

@@ -8,8 +8,8 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/meshnode/meshnode/internal/ipld/extent"
-	"github.com/meshnode/meshnode/internal/ipld/unixfs"
+	"github.com/meshnode/meshnode/internal/core/data/extent"
+	"github.com/meshnode/meshnode/internal/core/data/unixfs"
 	"github.com/meshnode/meshnode/protocol"
 )
 

@@ -3,8 +3,8 @@ package storage
 import (
 	"context"
 
-	"github.com/meshnode/meshnode/internal/ipld/dag"
-	"github.com/meshnode/meshnode/internal/ipld/unixfs"
+	"github.com/meshnode/meshnode/internal/core/data/dag"
+	"github.com/meshnode/meshnode/internal/core/data/unixfs"
 	"github.com/meshnode/meshnode/protocol"
 )
 

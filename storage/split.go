@@ -4,9 +4,9 @@ import (
 	"context"
 	"io"
 
-	"github.com/meshnode/meshnode/internal/dataflow/csvfile"
-	"github.com/meshnode/meshnode/internal/ipld/dag"
-	"github.com/meshnode/meshnode/internal/ipld/split"
+	"github.com/meshnode/meshnode/internal/core/data/dag"
+	"github.com/meshnode/meshnode/internal/core/data/split"
+	"github.com/meshnode/meshnode/internal/core/task/csvfile"
 	"github.com/meshnode/meshnode/protocol"
 )
 

@@ -16,8 +16,8 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
-	"github.com/meshnode/meshnode/internal/exec/released"
-	"github.com/meshnode/meshnode/internal/net/simnet"
+	"github.com/meshnode/meshnode/internal/core/net/simnet"
+	"github.com/meshnode/meshnode/internal/feature/commands/released"
 	"github.com/meshnode/meshnode/node"
 )
 

@@ -38,9 +38,9 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/internal/base/fanout"
-	"github.com/meshnode/meshnode/internal/doctor/machine"
-	"github.com/meshnode/meshnode/internal/exec/subprocess"
-	"github.com/meshnode/meshnode/internal/net/simnet"
+	"github.com/meshnode/meshnode/internal/base/machine"
+	"github.com/meshnode/meshnode/internal/core/net/simnet"
+	"github.com/meshnode/meshnode/internal/feature/subprocess"
 	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/protocol"
 )

@@ -12,7 +12,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/meshnode/meshnode/internal/server/treefs"
+	"github.com/meshnode/meshnode/internal/feature/tree/treefs"
 	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/testnet"
 )

@@ -15,21 +15,21 @@ import (
 
 // treeMutations each remove one rule of the shared tree from the source.
 var treeMutations = []struct{ rule, file, old, new string }{
-	{"absence needs evidence", "internal/data/entries/replica.go",
+	{"absence needs evidence", "internal/core/data/entries/replica.go",
 		"if !s.namespace || r.coverage.has(s.bucket) {", "if true {"},
-	{"a small region holds all names", "internal/data/entries/plan.go",
+	{"a small region holds all names", "internal/core/data/entries/plan.go",
 		"return len(m.live) <= SmallRegion", "return false"},
-	{"a tombstone outlasts an absence", "internal/data/entries/expiry.go",
+	{"a tombstone outlasts an absence", "internal/core/data/entries/expiry.go",
 		"entry.Stamp.At < r.coverage.horizon()", "entry.Stamp.At < r.cfg.Clock().Add(-forgetAfter).UnixMicro()"},
 	{"concurrent versions are stored", "protocol/records.go",
 		"if !obsolete {", "if false && !obsolete {"},
-	{"a restored node does not reuse dots", "internal/data/meshfs/update.go",
+	{"a restored node does not reuse dots", "internal/core/data/meshfs/update.go",
 		"Fresh: rand.Uint64()", "Fresh: uint64(t.cfg.ID[len(t.cfg.ID)-1]) + rand.Uint64N(1)"},
-	{"a new name needs a holder of its content", "internal/data/meshfs/save.go",
+	{"a new name needs a holder of its content", "internal/core/data/meshfs/save.go",
 		"u.Place(ctx, s.Info.CID); err != nil {", "u.Place(ctx, s.Info.CID); err != nil && !errors.Is(err, api.ErrNotFound) {"},
-	{"a live entry keeps its directories alive", "internal/data/meshfs/orphans.go",
+	{"a live entry keeps its directories alive", "internal/core/data/meshfs/orphans.go",
 		"return o.tree.revive(ctx, dir)", "return nil, nil"},
-	{"a save names its base", "internal/data/meshfs/namespace/write.go",
+	{"a save names its base", "internal/core/data/meshfs/namespace/write.go",
 		"return sameFile || sameLink", "return true || sameFile || sameLink"},
 }
 

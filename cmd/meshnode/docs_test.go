@@ -12,7 +12,7 @@ import (
 	"testing"
 
 	cli "github.com/meshnode/meshnode/cmd/meshnode"
-	"github.com/meshnode/meshnode/internal/exec/sandbox"
+	"github.com/meshnode/meshnode/internal/feature/sandbox"
 	"github.com/meshnode/meshnode/internal/testkit/needs"
 )
 

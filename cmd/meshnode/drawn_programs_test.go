@@ -12,10 +12,10 @@ import (
 	"sync"
 	"time"
 
+	"github.com/meshnode/meshnode/internal/base/filetree"
 	"github.com/meshnode/meshnode/internal/base/lifetime"
-	execcommand "github.com/meshnode/meshnode/internal/exec/command"
-	"github.com/meshnode/meshnode/internal/exec/shellcmd"
-	"github.com/meshnode/meshnode/internal/sys/filetree"
+	"github.com/meshnode/meshnode/internal/core/task/shellcmd"
+	execcommand "github.com/meshnode/meshnode/internal/feature/commands/command"
 	"github.com/meshnode/meshnode/internal/testkit/drawn/model"
 	"github.com/meshnode/meshnode/internal/testkit/drawn/program"
 	"github.com/meshnode/meshnode/internal/testkit/drawn/story"

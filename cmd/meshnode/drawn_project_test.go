@@ -15,7 +15,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/meshnode/meshnode/internal/exec/sandbox"
+	"github.com/meshnode/meshnode/internal/feature/sandbox"
 	"github.com/meshnode/meshnode/internal/testkit/drawn"
 	"github.com/meshnode/meshnode/internal/testkit/drawn/play"
 	"github.com/meshnode/meshnode/internal/testkit/drawn/story"

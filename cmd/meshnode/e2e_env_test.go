@@ -11,8 +11,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/meshnode/meshnode/internal/ipld/dag/dagtest"
-	"github.com/meshnode/meshnode/internal/sys/filetree"
+	"github.com/meshnode/meshnode/internal/base/filetree"
+	"github.com/meshnode/meshnode/internal/core/data/dag/dagtest"
 )
 
 // printLibraries prints the digest that writeConda returns.

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/meshnode/meshnode/internal/cli/oci/ocitest"
-	"github.com/meshnode/meshnode/internal/exec/gpu/gputest"
+	"github.com/meshnode/meshnode/internal/core/task/gpu/gputest"
 	"github.com/meshnode/meshnode/internal/testkit/needs"
 )
 

@@ -16,8 +16,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/meshnode/meshnode/internal/base/proc"
 	"github.com/meshnode/meshnode/internal/cli/remote/remotetest"
-	"github.com/meshnode/meshnode/internal/sys/proc"
 	"github.com/meshnode/meshnode/internal/testkit/needs"
 )
 

@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/meshnode/meshnode/internal/exec/sandbox/seccomp"
+	"github.com/meshnode/meshnode/internal/feature/sandbox/seccomp"
 )
 
 // imitatorArg starts the arguments "SYSTEM PROGRAM ARG...", with which this test binary runs a program under the

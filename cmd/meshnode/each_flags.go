@@ -10,7 +10,7 @@ import (
 	"github.com/meshnode/meshnode/internal/cli/args/flagvalue"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/jobs/pythonenv"
-	"github.com/meshnode/meshnode/internal/frontend/parallel/plan"
+	"github.com/meshnode/meshnode/internal/compat/parallel/plan"
 )
 
 // eachFlags binds the flags of each to its options.

@@ -14,8 +14,8 @@ import (
 	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/jobs/pythonenv"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
-	"github.com/meshnode/meshnode/internal/exec/envcache"
-	"github.com/meshnode/meshnode/internal/exec/sandbox"
+	"github.com/meshnode/meshnode/internal/feature/environments/envcache"
+	"github.com/meshnode/meshnode/internal/feature/sandbox"
 	"github.com/meshnode/meshnode/internal/server/localapi/route"
 )
 

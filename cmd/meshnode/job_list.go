@@ -13,10 +13,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/cli/frontend/starttime"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
-	"github.com/meshnode/meshnode/internal/frontend/starttime"
-	"github.com/meshnode/meshnode/internal/job/jobquery"
-	"github.com/meshnode/meshnode/internal/job/overview"
+	"github.com/meshnode/meshnode/internal/core/job/jobquery"
+	"github.com/meshnode/meshnode/internal/feature/doctor/overview"
 	"github.com/meshnode/meshnode/internal/server/localapi/route"
 	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/protocol"

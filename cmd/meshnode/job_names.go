@@ -11,7 +11,7 @@ import (
 	"github.com/meshnode/meshnode/internal/cli/jobs/submit"
 	"github.com/meshnode/meshnode/internal/cli/ui/advice"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
-	"github.com/meshnode/meshnode/internal/job/jobname"
+	"github.com/meshnode/meshnode/internal/core/job/jobname"
 	"github.com/meshnode/meshnode/protocol"
 )
 

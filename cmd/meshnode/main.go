@@ -24,12 +24,12 @@ import (
 	"github.com/meshnode/meshnode/internal/cli/jobs/receive"
 	"github.com/meshnode/meshnode/internal/cli/node/daemon"
 	"github.com/meshnode/meshnode/internal/cli/ui/advice"
-	"github.com/meshnode/meshnode/internal/exec/sftpserver"
+	"github.com/meshnode/meshnode/internal/compat/sftp"
 	"github.com/meshnode/meshnode/node"
 )
 
 func main() {
-	sftpserver.ServeIfChild()
+	sftp.ServeIfChild()
 	node.ServeChild()
 	receive.ServeIfAsked()
 	os.Exit(run())

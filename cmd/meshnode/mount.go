@@ -12,9 +12,9 @@ import (
 	"github.com/meshnode/meshnode/internal/cli/args/flagvalue"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/ui/advice"
-	"github.com/meshnode/meshnode/internal/server/mount"
-	"github.com/meshnode/meshnode/internal/server/treefs"
-	"github.com/meshnode/meshnode/internal/server/webdav"
+	"github.com/meshnode/meshnode/internal/compat/webdav"
+	"github.com/meshnode/meshnode/internal/feature/tree/mount"
+	"github.com/meshnode/meshnode/internal/feature/tree/treefs"
 	"github.com/meshnode/meshnode/node"
 )
 

@@ -11,9 +11,9 @@ import (
 	"testing"
 
 	"github.com/meshnode/meshnode/internal/cli/clierr"
-	"github.com/meshnode/meshnode/internal/server/mount"
-	"github.com/meshnode/meshnode/internal/server/treefs"
-	"github.com/meshnode/meshnode/internal/server/treefs/treefstest"
+	"github.com/meshnode/meshnode/internal/feature/tree/mount"
+	"github.com/meshnode/meshnode/internal/feature/tree/treefs"
+	"github.com/meshnode/meshnode/internal/feature/tree/treefs/treefstest"
 	"github.com/meshnode/meshnode/internal/testkit/needs"
 )
 

@@ -22,9 +22,9 @@ import (
 	"github.com/meshnode/meshnode/internal/cli/node/nodefile"
 	"github.com/meshnode/meshnode/internal/cli/node/provision"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
-	"github.com/meshnode/meshnode/internal/doctor/idle"
-	"github.com/meshnode/meshnode/internal/server/gateway"
-	"github.com/meshnode/meshnode/internal/server/taskmount"
+	"github.com/meshnode/meshnode/internal/compat/ipfs/gateway"
+	"github.com/meshnode/meshnode/internal/feature/doctor/idle"
+	"github.com/meshnode/meshnode/internal/feature/tree/taskmount"
 	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/protocol"
 )

@@ -15,7 +15,7 @@ import (
 	"github.com/meshnode/meshnode/internal/cli/jobs/result"
 	"github.com/meshnode/meshnode/internal/cli/jobs/submit"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
-	"github.com/meshnode/meshnode/internal/frontend/streaming"
+	"github.com/meshnode/meshnode/internal/compat/hadoop"
 	"github.com/meshnode/meshnode/node"
 )
 
@@ -41,7 +41,7 @@ meshnode streaming -D stream.num.map.output.key.fields=2 \
   -file map.awk -mapper 'awk -f map.awk' -reducer cat -input 'weather/19*.csv' -output hottest`,
 		verbatim: true,
 		run: func(x *invocation) error {
-			r, err := streaming.Parse(x.args)
+			r, err := hadoop.Parse(x.args)
 			if err != nil {
 				return x.usage(err)
 			}
@@ -57,7 +57,7 @@ meshnode streaming -D stream.num.map.output.key.fields=2 \
 	// Cobra does not know Hadoop's options, so the usage text lists them.
 	cmd.SetUsageFunc(func(cmd *cobra.Command) error {
 		_, err := fmt.Fprintf(cmd.OutOrStderr(), "Usage:\n  %s\n\nExamples:\n%s\n\nOptions:\n%s\nProperties (-D):\n%s",
-			cmd.UseLine(), cmd.Example, streaming.Options(), streaming.Properties())
+			cmd.UseLine(), cmd.Example, hadoop.Options(), hadoop.Properties())
 		return err
 	})
 	// The help of the other commands would ignore the usage function.
@@ -68,7 +68,7 @@ meshnode streaming -D stream.num.map.output.key.fields=2 \
 }
 
 // runStreaming runs the job, writes its result in Hadoop's layout, and prints its counters.
-func runStreaming(x *invocation, r *streaming.Request) error {
+func runStreaming(x *invocation, r *hadoop.Request) error {
 	o := &submit.Request{Out: result.Output{Path: r.Output, Parts: true}, PythonEnv: r.PythonEnv, Safe: r.Safe}
 	name, inTree := o.Out.InTree()
 	if _, err := os.Lstat(r.Output); !inTree && errors.Is(err, os.ErrNotExist) {

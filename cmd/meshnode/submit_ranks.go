@@ -7,8 +7,8 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"github.com/meshnode/meshnode/internal/frontend/pipeline"
-	"github.com/meshnode/meshnode/internal/frontend/sbatch"
+	"github.com/meshnode/meshnode/internal/cli/frontend/pipeline"
+	"github.com/meshnode/meshnode/internal/compat/slurm"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -30,7 +30,7 @@ func (v nodesValue) String() string { return strconv.Itoa(v.Spec.Ranks.Nodes) }
 func (v nodesValue) Set(text string) error {
 	if strings.Index(text, "-") > 0 {
 		v.Spec.Ranks.Nodes = 0
-		v.Sbatch = append(v.Sbatch, sbatch.Option{Name: "nodes", Value: text})
+		v.Sbatch = append(v.Sbatch, slurm.Option{Name: "nodes", Value: text})
 		return nil
 	}
 	n, err := strconv.Atoi(text)

@@ -7,10 +7,10 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"github.com/meshnode/meshnode/internal/cli/frontend/script"
 	"github.com/meshnode/meshnode/internal/cli/oci"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
-	"github.com/meshnode/meshnode/internal/frontend/sbatch"
-	"github.com/meshnode/meshnode/internal/frontend/script"
+	"github.com/meshnode/meshnode/internal/compat/slurm"
 )
 
 // noValue is the value of an option of sbatch that was given without one. No argument can contain it.
@@ -24,7 +24,7 @@ func (o *submitFlags) sbatchFlags(f *pflag.FlagSet) {
 	f.StringVar(&o.Wrap, "wrap", "", "run this shell code as a Slurm script")
 	f.BoolVar(&o.parsable, "parsable", false, "print only the job's ID on standard output")
 	f.BoolVarP(&o.Wait, "sbatch-wait", "W", false, "same as --wait")
-	for _, option := range sbatch.Flags() {
+	for _, option := range slurm.Flags() {
 		name := option.Name
 		if f.Lookup(name) != nil {
 			if option.Short == "" || f.ShorthandLookup(option.Short) != nil {
@@ -40,7 +40,7 @@ func (o *submitFlags) sbatchFlags(f *pflag.FlagSet) {
 			if value == noValue {
 				value = ""
 			}
-			o.Sbatch = append(o.Sbatch, sbatch.Option{Name: option.Name, Value: value})
+			o.Sbatch = append(o.Sbatch, slurm.Option{Name: option.Name, Value: value})
 			return nil
 		})
 		if option.Optional {
@@ -59,7 +59,7 @@ func (o *submitFlags) adoptImage(x *invocation) error {
 	if x.changed("image") {
 		return nil
 	}
-	reference, option, err := sbatch.ImageOf(&script.Options{Words: o.Words, IsCommand: o.IsCommand}, o.Sbatch)
+	reference, option, err := slurm.ImageOf(&script.Options{Words: o.Words, IsCommand: o.IsCommand}, o.Sbatch)
 	if option == "" {
 		return nil
 	}

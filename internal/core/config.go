@@ -12,10 +12,10 @@ import (
 	"slices"
 
 	"github.com/meshnode/meshnode/api"
-	"github.com/meshnode/meshnode/internal/dataflow/shuffle"
-	"github.com/meshnode/meshnode/internal/doctor/machine"
-	"github.com/meshnode/meshnode/internal/net/cluster"
-	"github.com/meshnode/meshnode/internal/sys/cgroup"
+	"github.com/meshnode/meshnode/internal/base/cgroup"
+	"github.com/meshnode/meshnode/internal/base/machine"
+	"github.com/meshnode/meshnode/internal/core/net/cluster"
+	"github.com/meshnode/meshnode/internal/core/task/shuffle"
 	"github.com/meshnode/meshnode/protocol"
 )
 

@@ -9,11 +9,11 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/api"
-	"github.com/meshnode/meshnode/internal/data/repair"
-	"github.com/meshnode/meshnode/internal/dataflow/ops"
-	"github.com/meshnode/meshnode/internal/exec/task"
-	"github.com/meshnode/meshnode/internal/job/submit"
-	"github.com/meshnode/meshnode/internal/pool/callhost"
+	"github.com/meshnode/meshnode/internal/core/data/repair"
+	"github.com/meshnode/meshnode/internal/core/job/submit"
+	"github.com/meshnode/meshnode/internal/core/pool/callhost"
+	"github.com/meshnode/meshnode/internal/core/task"
+	"github.com/meshnode/meshnode/internal/core/task/ops"
 	"github.com/meshnode/meshnode/protocol"
 )
 

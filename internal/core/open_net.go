@@ -2,19 +2,19 @@ package core
 
 import (
 	"context"
-	"math/rand/v2"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"strings"
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
-	"github.com/meshnode/meshnode/internal/data/entries"
-	"github.com/meshnode/meshnode/internal/data/exchange"
-	"github.com/meshnode/meshnode/internal/net/cluster"
-	"github.com/meshnode/meshnode/internal/net/mesh"
-	"github.com/meshnode/meshnode/internal/net/pipes"
-	"github.com/meshnode/meshnode/internal/net/rpc"
+	"github.com/meshnode/meshnode/internal/core/data/entries"
+	"github.com/meshnode/meshnode/internal/core/data/exchange"
+	"github.com/meshnode/meshnode/internal/core/net/cluster"
+	"github.com/meshnode/meshnode/internal/core/net/mesh"
+	"github.com/meshnode/meshnode/internal/core/net/pipes"
+	"github.com/meshnode/meshnode/internal/core/net/rpc"
 	"github.com/meshnode/meshnode/protocol"
 )
 

@@ -3,7 +3,7 @@ package dataset
 import (
 	"strings"
 
-	"github.com/meshnode/meshnode/internal/dataflow/record"
+	"github.com/meshnode/meshnode/internal/core/task/record"
 )
 
 const (

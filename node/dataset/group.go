@@ -4,7 +4,7 @@ import (
 	"iter"
 	"slices"
 
-	"github.com/meshnode/meshnode/internal/dataflow/record"
+	"github.com/meshnode/meshnode/internal/core/task/record"
 	"github.com/meshnode/meshnode/protocol"
 )
 

@@ -9,7 +9,7 @@ import (
 	"runtime"
 	"testing"
 
-	"github.com/meshnode/meshnode/internal/dataflow/record"
+	"github.com/meshnode/meshnode/internal/core/task/record"
 	"github.com/meshnode/meshnode/node"
 )
 

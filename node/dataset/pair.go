@@ -1,7 +1,7 @@
 package dataset
 
 import (
-	"github.com/meshnode/meshnode/internal/dataflow/record"
+	"github.com/meshnode/meshnode/internal/core/task/record"
 )
 
 // Pair is an element with a key, by which it can be grouped and joined.

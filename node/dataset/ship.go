@@ -11,9 +11,9 @@ import (
 	"strings"
 	"sync/atomic"
 
-	sorting "github.com/meshnode/meshnode/internal/dataflow/shuffle"
-	"github.com/meshnode/meshnode/internal/exec/resident"
-	"github.com/meshnode/meshnode/internal/exec/shipped"
+	sorting "github.com/meshnode/meshnode/internal/core/task/shuffle"
+	"github.com/meshnode/meshnode/internal/feature/commands/resident"
+	"github.com/meshnode/meshnode/internal/feature/commands/shipped"
 	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/protocol"
 )

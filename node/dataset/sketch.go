@@ -3,7 +3,7 @@ package dataset
 import (
 	"cmp"
 
-	sketches "github.com/meshnode/meshnode/internal/dataflow/sketch"
+	sketches "github.com/meshnode/meshnode/internal/core/task/sketch"
 )
 
 // sketch wraps a sketch so that it can be passed between tasks.

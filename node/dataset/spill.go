@@ -6,7 +6,7 @@ import (
 	"io"
 	"os"
 
-	"github.com/meshnode/meshnode/internal/dataflow/record"
+	"github.com/meshnode/meshnode/internal/core/task/record"
 )
 
 // spillBytes is the memory for the values of one key. Further values go to disk.

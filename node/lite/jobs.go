@@ -5,8 +5,8 @@ import (
 	"io"
 
 	"github.com/meshnode/meshnode/api"
-	"github.com/meshnode/meshnode/internal/exec/task"
-	"github.com/meshnode/meshnode/internal/pool/mapfunc"
+	"github.com/meshnode/meshnode/internal/core/pool/mapfunc"
+	"github.com/meshnode/meshnode/internal/core/task"
 	"github.com/meshnode/meshnode/protocol"
 )
 

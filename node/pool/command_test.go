@@ -21,7 +21,7 @@ import (
 	"time"
 
 	"github.com/meshnode/meshnode/internal/base/frame"
-	"github.com/meshnode/meshnode/internal/pool/calls"
+	"github.com/meshnode/meshnode/internal/core/pool/calls"
 	"github.com/meshnode/meshnode/internal/server/nodeapi"
 	"github.com/meshnode/meshnode/testnet"
 )

@@ -5,7 +5,7 @@ import (
 	"iter"
 	"sync"
 
-	"github.com/meshnode/meshnode/internal/pool/calls"
+	"github.com/meshnode/meshnode/internal/core/pool/calls"
 	"github.com/meshnode/meshnode/node"
 )
 

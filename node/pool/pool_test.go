@@ -18,7 +18,7 @@ import (
 
 	"github.com/meshnode/meshnode/internal/base/frame"
 	"github.com/meshnode/meshnode/internal/base/lifetime"
-	"github.com/meshnode/meshnode/internal/pool/calls"
+	"github.com/meshnode/meshnode/internal/core/pool/calls"
 	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/node/pool"
 	"github.com/meshnode/meshnode/testnet"

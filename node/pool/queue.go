@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/meshnode/meshnode/internal/pool/calls"
+	"github.com/meshnode/meshnode/internal/core/pool/calls"
 	"github.com/meshnode/meshnode/node"
 )
 

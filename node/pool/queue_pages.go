@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/meshnode/meshnode/internal/base/lifetime"
-	"github.com/meshnode/meshnode/internal/pool/calls"
+	"github.com/meshnode/meshnode/internal/core/pool/calls"
 	"github.com/meshnode/meshnode/node"
 )
 

@@ -5,7 +5,7 @@ import (
 	"sync"
 
 	"github.com/meshnode/meshnode/internal/base/lifetime"
-	"github.com/meshnode/meshnode/internal/pool/calls"
+	"github.com/meshnode/meshnode/internal/core/pool/calls"
 )
 
 // Result is the future value of an asynchronous call.

@@ -85,7 +85,7 @@ func (p plan) addE2E(dir, patterns string) {
 
 // addSteps adds the linters that read a file.
 func (p plan) addSteps(file string) {
-	if path.Ext(file) == ".sh" || matches(".ci packaging docs/recipes internal/frontend/sbatch/shims", file) {
+	if path.Ext(file) == ".sh" || matches(".ci packaging docs/recipes internal/compat/slurm/shims", file) {
 		p.add(step, "shell")
 	}
 	if matches("python docs/recipes", file) {

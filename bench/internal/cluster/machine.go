@@ -10,7 +10,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/meshnode/meshnode/internal/sys/proc"
+	"github.com/meshnode/meshnode/internal/base/proc"
 )
 
 // Machine emulates a computer with one slow core. It is a host's network namespace, and a cgroup with every

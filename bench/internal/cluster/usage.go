@@ -5,7 +5,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/meshnode/meshnode/internal/sys/proc"
+	"github.com/meshnode/meshnode/internal/base/proc"
 )
 
 // Usage is the resource usage of a process.

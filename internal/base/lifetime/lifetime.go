@@ -11,7 +11,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/meshnode/meshnode/internal/sys/disk"
+	"github.com/meshnode/meshnode/internal/base/disk"
 )
 
 // Group is a context and the goroutines that must exit before its owner releases its resources.

@@ -18,7 +18,7 @@ import (
 	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/oci/ocitest"
 	"github.com/meshnode/meshnode/internal/cli/remote"
-	"github.com/meshnode/meshnode/internal/exec/image"
+	"github.com/meshnode/meshnode/internal/core/task/image"
 )
 
 // isolate hides the user's credentials and daemon. It returns Docker's directory.

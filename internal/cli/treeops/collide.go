@@ -9,12 +9,12 @@ import (
 	"path"
 	"path/filepath"
 
+	"github.com/meshnode/meshnode/internal/base/filetree"
+	"github.com/meshnode/meshnode/internal/base/localfile"
 	"github.com/meshnode/meshnode/internal/base/shellword"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/internal/server/localapi"
-	"github.com/meshnode/meshnode/internal/sys/filetree"
-	"github.com/meshnode/meshnode/internal/sys/localfile"
 	"github.com/meshnode/meshnode/node"
 )
 

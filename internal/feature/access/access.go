@@ -9,16 +9,16 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/internal/core"
-	"github.com/meshnode/meshnode/internal/exec/attach"
-	"github.com/meshnode/meshnode/internal/exec/command"
-	"github.com/meshnode/meshnode/internal/exec/task"
+	"github.com/meshnode/meshnode/internal/core/net/pipes"
+	"github.com/meshnode/meshnode/internal/core/net/rpc"
+	"github.com/meshnode/meshnode/internal/core/task"
+	"github.com/meshnode/meshnode/internal/feature/access/attach"
 	"github.com/meshnode/meshnode/internal/feature/access/caller"
 	"github.com/meshnode/meshnode/internal/feature/access/locate"
 	"github.com/meshnode/meshnode/internal/feature/access/sshserver"
 	"github.com/meshnode/meshnode/internal/feature/commands"
+	"github.com/meshnode/meshnode/internal/feature/commands/command"
 	"github.com/meshnode/meshnode/internal/feature/commands/scriptrun"
-	"github.com/meshnode/meshnode/internal/net/pipes"
-	"github.com/meshnode/meshnode/internal/net/rpc"
 	"github.com/meshnode/meshnode/protocol"
 )
 

@@ -6,10 +6,10 @@ import (
 	"io"
 	"os"
 
-	"github.com/meshnode/meshnode/internal/exec/resident"
-	"github.com/meshnode/meshnode/internal/exec/sandbox"
-	"github.com/meshnode/meshnode/internal/exec/shipped"
-	"github.com/meshnode/meshnode/internal/exec/task"
+	"github.com/meshnode/meshnode/internal/core/task"
+	"github.com/meshnode/meshnode/internal/feature/commands/resident"
+	"github.com/meshnode/meshnode/internal/feature/commands/shipped"
+	"github.com/meshnode/meshnode/internal/feature/sandbox"
 	"github.com/meshnode/meshnode/internal/feature/subprocess/launch"
 	"github.com/meshnode/meshnode/protocol"
 )

@@ -7,12 +7,12 @@ import (
 	"slices"
 
 	"github.com/meshnode/meshnode/api"
-	"github.com/meshnode/meshnode/internal/exec/command"
-	"github.com/meshnode/meshnode/internal/exec/envsetup"
-	"github.com/meshnode/meshnode/internal/exec/envspec"
-	"github.com/meshnode/meshnode/internal/exec/image"
-	"github.com/meshnode/meshnode/internal/exec/subprocess"
-	"github.com/meshnode/meshnode/internal/exec/task"
+	"github.com/meshnode/meshnode/internal/core/task"
+	"github.com/meshnode/meshnode/internal/core/task/image"
+	"github.com/meshnode/meshnode/internal/feature/commands/command"
+	"github.com/meshnode/meshnode/internal/feature/environments/envsetup"
+	"github.com/meshnode/meshnode/internal/feature/environments/envspec"
+	"github.com/meshnode/meshnode/internal/feature/subprocess"
 	"github.com/meshnode/meshnode/protocol"
 )
 

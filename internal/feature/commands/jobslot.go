@@ -7,7 +7,7 @@ import (
 	"io"
 	"slices"
 
-	"github.com/meshnode/meshnode/internal/exec/jobslot"
+	"github.com/meshnode/meshnode/internal/feature/commands/jobslot"
 )
 
 // withJobSlot adds the number of a job slot to the environment of a program that runs shell

@@ -8,12 +8,12 @@ import (
 	"slices"
 	"time"
 
-	"github.com/meshnode/meshnode/internal/exec/command"
-	"github.com/meshnode/meshnode/internal/exec/gpu"
-	"github.com/meshnode/meshnode/internal/exec/subprocess"
-	"github.com/meshnode/meshnode/internal/exec/task"
-	"github.com/meshnode/meshnode/internal/exec/tenant"
+	"github.com/meshnode/meshnode/internal/core/task"
+	"github.com/meshnode/meshnode/internal/core/task/gpu"
+	"github.com/meshnode/meshnode/internal/feature/commands/command"
 	"github.com/meshnode/meshnode/internal/feature/commands/scriptrun"
+	"github.com/meshnode/meshnode/internal/feature/sandbox/tenant"
+	"github.com/meshnode/meshnode/internal/feature/subprocess"
 	"github.com/meshnode/meshnode/internal/feature/subprocess/launch"
 	"github.com/meshnode/meshnode/protocol"
 )

@@ -9,10 +9,10 @@ import (
 	"math"
 	"slices"
 
-	"github.com/meshnode/meshnode/internal/exec/command"
-	"github.com/meshnode/meshnode/internal/exec/redact"
-	"github.com/meshnode/meshnode/internal/exec/resident"
-	"github.com/meshnode/meshnode/internal/exec/subprocess"
+	"github.com/meshnode/meshnode/internal/core/task/redact"
+	"github.com/meshnode/meshnode/internal/feature/commands/command"
+	"github.com/meshnode/meshnode/internal/feature/commands/resident"
+	"github.com/meshnode/meshnode/internal/feature/subprocess"
 	"github.com/meshnode/meshnode/protocol"
 )
 

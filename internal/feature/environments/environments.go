@@ -4,9 +4,9 @@ package environments
 
 import (
 	"github.com/meshnode/meshnode/internal/core"
-	"github.com/meshnode/meshnode/internal/exec/envcache"
-	"github.com/meshnode/meshnode/internal/exec/envsetup"
 	"github.com/meshnode/meshnode/internal/feature/commands"
+	"github.com/meshnode/meshnode/internal/feature/environments/envcache"
+	"github.com/meshnode/meshnode/internal/feature/environments/envsetup"
 )
 
 // Feature returns the feature.

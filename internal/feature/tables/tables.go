@@ -3,7 +3,7 @@ package tables
 
 import (
 	"github.com/meshnode/meshnode/internal/core"
-	"github.com/meshnode/meshnode/internal/job/rowgroups"
+	"github.com/meshnode/meshnode/internal/feature/tables/rowgroups"
 )
 
 // Feature returns the feature.

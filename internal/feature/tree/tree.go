@@ -6,8 +6,8 @@ import (
 	"errors"
 
 	"github.com/meshnode/meshnode/internal/core"
-	"github.com/meshnode/meshnode/internal/exec/command"
 	"github.com/meshnode/meshnode/internal/feature/commands"
+	"github.com/meshnode/meshnode/internal/feature/commands/command"
 	"github.com/meshnode/meshnode/protocol"
 )
 

@@ -12,8 +12,8 @@ import (
 	"testing"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/base/localfile"
 	"github.com/meshnode/meshnode/internal/server/localapi/route"
-	"github.com/meshnode/meshnode/internal/sys/localfile"
 )
 
 // readingNode returns a client of a node that finds other files at the paths that end in "hidden". An old

@@ -13,7 +13,7 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/cause"
-	"github.com/meshnode/meshnode/internal/exec/fdsocket"
+	"github.com/meshnode/meshnode/internal/feature/subprocess/fdsocket"
 	"github.com/meshnode/meshnode/internal/server/localapi/route"
 )
 

@@ -10,7 +10,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/meshnode/meshnode/internal/exec/fdsocket"
+	"github.com/meshnode/meshnode/internal/feature/subprocess/fdsocket"
 )
 
 const (

@@ -7,8 +7,8 @@ import (
 	"net/http"
 	"os"
 
+	"github.com/meshnode/meshnode/internal/base/localfile"
 	"github.com/meshnode/meshnode/internal/server/localapi/route"
-	"github.com/meshnode/meshnode/internal/sys/localfile"
 )
 
 // HandleLocalFiles serves the routes with which a client makes sure that the node reads the files that

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/meshnode/meshnode/api"
-	"github.com/meshnode/meshnode/internal/sys/socketpath"
+	"github.com/meshnode/meshnode/internal/base/socketpath"
 )
 
 // socketName is the socket's name in a node's directory.

@@ -13,7 +13,7 @@ import (
 	"sync"
 
 	"github.com/meshnode/meshnode/internal/base/frame"
-	"github.com/meshnode/meshnode/internal/pool/calls"
+	"github.com/meshnode/meshnode/internal/core/pool/calls"
 	"github.com/meshnode/meshnode/internal/server/localapi/route"
 	"github.com/meshnode/meshnode/node"
 )

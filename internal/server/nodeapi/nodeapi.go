@@ -13,8 +13,8 @@ import (
 	"path/filepath"
 
 	"github.com/meshnode/meshnode/api"
-	"github.com/meshnode/meshnode/internal/exec/tenant"
-	"github.com/meshnode/meshnode/internal/server/gateway"
+	"github.com/meshnode/meshnode/internal/compat/ipfs/gateway"
+	"github.com/meshnode/meshnode/internal/feature/sandbox/tenant"
 	"github.com/meshnode/meshnode/internal/server/localapi"
 	"github.com/meshnode/meshnode/internal/server/localapi/route"
 	"github.com/meshnode/meshnode/node"

@@ -4,7 +4,7 @@ import (
 	"context"
 	"net/http"
 
-	"github.com/meshnode/meshnode/internal/data/register"
+	"github.com/meshnode/meshnode/internal/core/data/register"
 	"github.com/meshnode/meshnode/internal/server/localapi/route"
 )
 

@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/meshnode/meshnode/internal/sys/filetree"
+	"github.com/meshnode/meshnode/internal/base/filetree"
 	"github.com/meshnode/meshnode/internal/testkit/drawn/model"
 	"github.com/meshnode/meshnode/internal/testkit/drawn/play"
 	"github.com/meshnode/meshnode/internal/testkit/drawn/story"

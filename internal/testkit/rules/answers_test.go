@@ -13,7 +13,7 @@ var cborKey = regexp.MustCompile(`cbor:"(\d+),`)
 // TestAnswersKeepTheCommonKeys finds a field that hides one of protocol.Answerer. A node with such a field cannot
 // decode the response of one without it.
 func TestAnswersKeepTheCommonKeys(t *testing.T) {
-	const released = "internal/job/leftover.readResponse" // every release that has it hides the same key
+	const released = "internal/feature/commands/leftover.readResponse" // every release that has it hides the same key
 	keys, answers := map[string][]string{}, map[string]bool{}
 	for _, s := range sources(t) {
 		for n := range ast.Preorder(s.ast) {

@@ -11,7 +11,7 @@ import (
 var layers = [][]string{
 	{
 		"protocol", "python", "internal/sys", "internal/ipld", "internal/base/iofs", "internal/base/tailproof", "internal/base/quantity",
-		"internal/base/sorting", "internal/dataflow/csvfile", "internal/dataflow/record",
+		"internal/base/sorting", "internal/core/task/csvfile", "internal/core/task/record",
 	},
 	{"storage", "scheduler"},
 	{"api", "internal/base", "internal/testkit"},

@@ -35,7 +35,7 @@ func watchImports(t *testing.T) {
 }
 
 // TestOnlyUsedTransportsAreLinked checks that the program and the tests link only the transports that
-// a node uses. libp2p.New would link all of them; see internal/net/tcphost.
+// a node uses. libp2p.New would link all of them; see internal/core/net/tcphost.
 func TestOnlyUsedTransportsAreLinked(t *testing.T) {
 	watchImports(t)
 	all, err := binaries()
@@ -47,7 +47,7 @@ func TestOnlyUsedTransportsAreLinked(t *testing.T) {
 	}
 	for name, packages := range all {
 		if i := slices.IndexFunc(packages, isUnusedTransport); i >= 0 {
-			t.Errorf("%s links %s: make hosts with internal/net/tcphost, not with libp2p.New", name, packages[i])
+			t.Errorf("%s links %s: make hosts with internal/core/net/tcphost, not with libp2p.New", name, packages[i])
 		}
 	}
 }
@@ -186,8 +186,8 @@ func (s source) reexported(pkg string) []string {
 // database or the DHT, so would the tests of all its importers.
 func TestLightPackagesStayLight(t *testing.T) {
 	light := []string{
-		"api", "internal/base/lifetime", "internal/net/rpc", "internal/net/mesh/auth", "internal/data/lease",
-		"internal/pool/calls", "internal/server/treefs", "internal/frontend/flow", "internal/frontend/pipeline",
+		"api", "internal/base/lifetime", "internal/core/net/rpc", "internal/core/net/mesh/auth", "internal/core/data/lease",
+		"internal/core/pool/calls", "internal/feature/tree/treefs", "internal/cli/frontend/flow", "internal/cli/frontend/pipeline",
 		"internal/cli/ui/render",
 	}
 	watchImports(t)
@@ -201,8 +201,8 @@ func TestLightPackagesStayLight(t *testing.T) {
 	}
 	for line := range strings.Lines(string(out)) {
 		packages := strings.Fields(line)
-		forbidden := []string{module + "/storage", module + "/internal/net/mesh", heavyLibraries["pebble"]}
-		if packages[0] != module+"/internal/net/mesh/auth" { // it is a part of the host's handshake
+		forbidden := []string{module + "/storage", module + "/internal/core/net/mesh", heavyLibraries["pebble"]}
+		if packages[0] != module+"/internal/core/net/mesh/auth" { // it is a part of the host's handshake
 			forbidden = append(forbidden, heavyLibraries["host"])
 		}
 		for _, heavy := range forbidden {

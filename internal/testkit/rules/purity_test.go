@@ -17,8 +17,8 @@ var (
 
 func TestSchedulerIsPure(t *testing.T) {
 	for _, s := range sources(t) {
-		namespace := s.dir() == "internal/data/meshfs/namespace"
-		pure := namespace || s.dir() == "internal/data/register/consensus" || strings.HasPrefix(s.name, "scheduler/")
+		namespace := s.dir() == "internal/core/data/meshfs/namespace"
+		pure := namespace || s.dir() == "internal/core/data/register/consensus" || strings.HasPrefix(s.name, "scheduler/")
 		if s.isTest() || !pure {
 			continue
 		}
@@ -84,11 +84,11 @@ func importedAs(s source, name string) string {
 func TestNoHiddenState(t *testing.T) {
 	// These need a new process of the program, whose main function may belong to an embedder.
 	beforeMain := map[string]bool{
-		"internal/exec/sandbox/probe.go":             true,
-		"internal/exec/sandbox/unconfined.go":        true,
-		"internal/exec/fusemount/fusemount_linux.go": true,
-		"internal/exec/netns/stage.go":               true,
-		"node/socket/receiver.go":                    true,
+		"internal/feature/sandbox/probe.go":                  true,
+		"internal/feature/sandbox/unconfined.go":             true,
+		"internal/feature/tree/fusemount/fusemount_linux.go": true,
+		"internal/feature/sandbox/netns/stage.go":            true,
+		"node/socket/receiver.go":                            true,
 	}
 	for _, s := range sources(t) {
 		if s.isTest() || s.sharedByTests() {

@@ -1,6 +1,6 @@
 """Asks the local node which workers could take a job, and finds what their machines can run.
 
-Nodes say that in their labels; see Labels in the Go package internal/exec/envsetup.
+Nodes say that in their labels; see Labels in the Go package internal/feature/environments/envsetup.
 """
 
 from __future__ import annotations

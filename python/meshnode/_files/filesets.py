@@ -1,4 +1,4 @@
-"""File sets on their way to and from a node, as tar files; see the Go package internal/data/fileset.
+"""File sets on their way to and from a node, as tar files; see the Go package internal/core/data/fileset.
 
 A node stores each file of a set under its own CID, so other nodes fetch only the files that they lack.
 """

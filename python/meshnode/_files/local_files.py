@@ -1,7 +1,7 @@
 """Names local files to the node, in whose process a path may mean something else.
 
 A request gets a path only once the node has shown that it finds the very same files there. Otherwise it gets the
-path of a copy. The Go client follows the same rules; see internal/sys/localfile.
+path of a copy. The Go client follows the same rules; see internal/base/localfile.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """Removes a job's secrets from its items' exceptions, which are stored where every member can read them.
 
-The node redacts a task's log in the same way; see the Go package internal/exec/redact.
+The node redacts a task's log in the same way; see the Go package internal/core/task/redact.
 """
 
 from __future__ import annotations

@@ -11,9 +11,9 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/meshnode/meshnode/internal/base/disk"
+	"github.com/meshnode/meshnode/internal/base/disk/budget"
 	"github.com/meshnode/meshnode/internal/base/quantity"
-	"github.com/meshnode/meshnode/internal/sys/disk"
-	"github.com/meshnode/meshnode/internal/sys/disk/budget"
 	"github.com/meshnode/meshnode/protocol"
 )
 

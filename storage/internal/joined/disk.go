@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/meshnode/meshnode/internal/sys/disk"
+	"github.com/meshnode/meshnode/internal/base/disk"
 	"github.com/meshnode/meshnode/protocol"
 )
 

@@ -24,8 +24,8 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/meshnode/meshnode/bench/internal/inputs"
-	"github.com/meshnode/meshnode/internal/data/exchange"
-	"github.com/meshnode/meshnode/internal/net/tcphost"
+	"github.com/meshnode/meshnode/internal/core/data/exchange"
+	"github.com/meshnode/meshnode/internal/core/net/tcphost"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage"
 )

@@ -9,7 +9,7 @@ import (
 
 	"golang.org/x/term"
 
-	"github.com/meshnode/meshnode/internal/sys/disk"
+	"github.com/meshnode/meshnode/internal/base/disk"
 	"github.com/meshnode/meshnode/protocol"
 )
 

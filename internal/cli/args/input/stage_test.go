@@ -15,7 +15,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/meshnode/meshnode/internal/sys/localfile"
+	"github.com/meshnode/meshnode/internal/base/localfile"
 )
 
 // TestPipeWithoutWriter checks that Ctrl-C stops a command that waits for a named pipe's writer.

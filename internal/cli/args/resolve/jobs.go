@@ -8,8 +8,8 @@ import (
 	"slices"
 
 	"github.com/meshnode/meshnode/api"
-	"github.com/meshnode/meshnode/internal/job/jobname"
-	"github.com/meshnode/meshnode/internal/job/jobquery"
+	"github.com/meshnode/meshnode/internal/core/job/jobname"
+	"github.com/meshnode/meshnode/internal/core/job/jobquery"
 	"github.com/meshnode/meshnode/internal/server/localapi"
 	"github.com/meshnode/meshnode/internal/server/localapi/route"
 	"github.com/meshnode/meshnode/protocol"

@@ -8,7 +8,7 @@ import (
 	"io"
 
 	"github.com/meshnode/meshnode/api"
-	"github.com/meshnode/meshnode/internal/exec/shellcmd"
+	"github.com/meshnode/meshnode/internal/core/task/shellcmd"
 )
 
 // maxLine is the length at which an unfinished line of an array's task is printed anyway.

@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/meshnode/meshnode/api"
-	"github.com/meshnode/meshnode/internal/exec/shellcmd"
+	"github.com/meshnode/meshnode/internal/core/task/shellcmd"
 )
 
 // report encodes a report. A part that starts with ! is standard error, one that starts with # is a

@@ -8,10 +8,10 @@ import (
 	"strings"
 
 	"github.com/meshnode/meshnode/internal/base/quantity"
+	"github.com/meshnode/meshnode/internal/cli/frontend/pipeline"
+	"github.com/meshnode/meshnode/internal/cli/frontend/script"
 	"github.com/meshnode/meshnode/internal/cli/ui/notice"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
-	"github.com/meshnode/meshnode/internal/frontend/pipeline"
-	"github.com/meshnode/meshnode/internal/frontend/script"
 	"github.com/meshnode/meshnode/protocol"
 )
 

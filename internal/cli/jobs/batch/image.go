@@ -12,10 +12,10 @@ import (
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
-	"github.com/meshnode/meshnode/internal/exec/command"
-	"github.com/meshnode/meshnode/internal/exec/image"
-	"github.com/meshnode/meshnode/internal/exec/image/imagecache"
-	"github.com/meshnode/meshnode/internal/frontend/sbatch"
+	"github.com/meshnode/meshnode/internal/compat/slurm"
+	"github.com/meshnode/meshnode/internal/core/task/image"
+	"github.com/meshnode/meshnode/internal/feature/commands/command"
+	"github.com/meshnode/meshnode/internal/feature/images/imagecache"
 	"github.com/meshnode/meshnode/internal/server/localapi"
 	"github.com/meshnode/meshnode/internal/server/localapi/route"
 	"github.com/meshnode/meshnode/protocol"
@@ -28,7 +28,7 @@ func checkNoImage(ctx context.Context, c *localapi.Client, job protocol.CID) err
 		return err
 	}
 	peers, err := c.Peers(ctx)
-	if slices.ContainsFunc(peers, func(p api.Peer) bool { return p.Self && sbatch.IsOutdated(p) }) {
+	if slices.ContainsFunc(peers, func(p api.Peer) bool { return p.Self && slurm.IsOutdated(p) }) {
 		return fmt.Errorf("%w, and cannot provide the job's image", route.ErrOldNode)
 	}
 	return err

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
-	"github.com/meshnode/meshnode/internal/exec/shellcmd"
+	"github.com/meshnode/meshnode/internal/core/task/shellcmd"
 )
 
 // notFoundText matches a shell's error for a program that is missing, or whose interpreter is. Dash writes its

@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"github.com/meshnode/meshnode/internal/cli/clierr"
+	"github.com/meshnode/meshnode/internal/cli/frontend/script"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
-	"github.com/meshnode/meshnode/internal/frontend/script"
 )
 
 // explainNoScript adds a hint to script.ErrNoScript. It returns any other error unchanged.

@@ -14,9 +14,9 @@ import (
 	"github.com/meshnode/meshnode/internal/base/shellword"
 	"github.com/meshnode/meshnode/internal/cli/ui/advice"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
-	"github.com/meshnode/meshnode/internal/frontend/parallel/bundle"
-	"github.com/meshnode/meshnode/internal/frontend/parallel/plan"
-	"github.com/meshnode/meshnode/internal/ipld/unixfs"
+	"github.com/meshnode/meshnode/internal/compat/parallel/bundle"
+	"github.com/meshnode/meshnode/internal/compat/parallel/plan"
+	"github.com/meshnode/meshnode/internal/core/data/unixfs"
 )
 
 // maxTail is how much of a command's standard error is kept to diagnose its failure.

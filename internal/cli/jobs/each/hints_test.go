@@ -6,8 +6,8 @@ import (
 	"testing"
 	"testing/fstest"
 
-	"github.com/meshnode/meshnode/internal/frontend/parallel/bundle"
-	"github.com/meshnode/meshnode/internal/frontend/parallel/plan"
+	"github.com/meshnode/meshnode/internal/compat/parallel/bundle"
+	"github.com/meshnode/meshnode/internal/compat/parallel/plan"
 )
 
 func TestDirectoryHintOffersToSendWhatExists(t *testing.T) {

@@ -22,10 +22,10 @@ import (
 	"github.com/meshnode/meshnode/internal/cli/ui/advice"
 	"github.com/meshnode/meshnode/internal/cli/ui/progress"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
-	"github.com/meshnode/meshnode/internal/data/bundlefile"
-	"github.com/meshnode/meshnode/internal/frontend/parallel"
-	"github.com/meshnode/meshnode/internal/frontend/parallel/bundle"
-	"github.com/meshnode/meshnode/internal/frontend/parallel/plan"
+	"github.com/meshnode/meshnode/internal/compat/parallel"
+	"github.com/meshnode/meshnode/internal/compat/parallel/bundle"
+	"github.com/meshnode/meshnode/internal/compat/parallel/plan"
+	"github.com/meshnode/meshnode/internal/core/data/bundlefile"
 	"github.com/meshnode/meshnode/protocol"
 )
 

@@ -3,7 +3,7 @@ package each
 import (
 	"testing"
 
-	"github.com/meshnode/meshnode/internal/frontend/parallel/plan"
+	"github.com/meshnode/meshnode/internal/compat/parallel/plan"
 )
 
 func TestEarlyEndCountsHeldResults(t *testing.T) {

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/base/filetree"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/jobs/effects"
 	"github.com/meshnode/meshnode/internal/cli/jobs/pythonenv"
@@ -22,11 +23,10 @@ import (
 	"github.com/meshnode/meshnode/internal/cli/ui/advice"
 	"github.com/meshnode/meshnode/internal/cli/ui/progress"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
-	"github.com/meshnode/meshnode/internal/frontend/parallel"
-	"github.com/meshnode/meshnode/internal/frontend/parallel/bundle"
-	"github.com/meshnode/meshnode/internal/frontend/parallel/plan"
+	"github.com/meshnode/meshnode/internal/compat/parallel"
+	"github.com/meshnode/meshnode/internal/compat/parallel/bundle"
+	"github.com/meshnode/meshnode/internal/compat/parallel/plan"
 	"github.com/meshnode/meshnode/internal/server/localapi"
-	"github.com/meshnode/meshnode/internal/sys/filetree"
 	"github.com/meshnode/meshnode/protocol"
 )
 

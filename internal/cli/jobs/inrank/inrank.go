@@ -18,11 +18,11 @@ import (
 
 	"golang.org/x/crypto/ssh"
 
+	"github.com/meshnode/meshnode/internal/base/socketpath"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/jobs/enter"
-	"github.com/meshnode/meshnode/internal/exec/rankenv"
 	"github.com/meshnode/meshnode/internal/feature/access/sshclient"
-	"github.com/meshnode/meshnode/internal/sys/socketpath"
+	"github.com/meshnode/meshnode/internal/feature/ranks/rankenv"
 )
 
 // IsAsked reports whether this process was started as a command inside a rank.

@@ -12,8 +12,8 @@ import (
 
 	"github.com/meshnode/meshnode/internal/base/sorting"
 	"github.com/meshnode/meshnode/internal/cli/jobs/enter"
-	"github.com/meshnode/meshnode/internal/exec/rankenv"
-	"github.com/meshnode/meshnode/internal/exec/shellcmd"
+	"github.com/meshnode/meshnode/internal/core/task/shellcmd"
+	"github.com/meshnode/meshnode/internal/feature/ranks/rankenv"
 )
 
 // variables maps the names of environment variables to their values.

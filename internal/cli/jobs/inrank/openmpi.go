@@ -11,7 +11,7 @@ import (
 	"syscall"
 
 	"github.com/meshnode/meshnode/internal/cli/jobs/enter"
-	"github.com/meshnode/meshnode/internal/exec/rankenv"
+	"github.com/meshnode/meshnode/internal/feature/ranks/rankenv"
 )
 
 // Open MPI waits for its processes, but not for the ssh that has started their daemon. If a script bypasses

@@ -14,11 +14,11 @@ import (
 
 	"github.com/meshnode/meshnode/internal/base/quantity"
 	"github.com/meshnode/meshnode/internal/cli/jobs/dirsync"
-	"github.com/meshnode/meshnode/internal/exec/rankenv"
+	"github.com/meshnode/meshnode/internal/feature/ranks/rankenv"
 )
 
 // The variables with which a script that runs only on the first rank asks it to share a directory with the others. See
-// the shims of package sbatch.
+// the shims of package slurm.
 const (
 	sharedVar = "SLURM_MESHNODE_SHARED" // the directory
 	stateVar  = "SLURM_MESHNODE_STEPS"  // has a file for each rank, with its dirsync.Base

@@ -14,7 +14,7 @@ import (
 
 	"github.com/meshnode/meshnode/internal/cli/jobs/enter"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
-	"github.com/meshnode/meshnode/internal/exec/rankenv"
+	"github.com/meshnode/meshnode/internal/feature/ranks/rankenv"
 )
 
 // The options of OpenSSH that take a value, and those without which it would do something else than the caller wants.

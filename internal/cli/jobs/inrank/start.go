@@ -10,7 +10,7 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"github.com/meshnode/meshnode/internal/cli/jobs/enter"
-	"github.com/meshnode/meshnode/internal/exec/rankenv"
+	"github.com/meshnode/meshnode/internal/feature/ranks/rankenv"
 	"github.com/meshnode/meshnode/protocol"
 )
 

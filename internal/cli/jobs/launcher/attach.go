@@ -7,8 +7,8 @@ import (
 	"slices"
 
 	"github.com/meshnode/meshnode/api"
-	"github.com/meshnode/meshnode/internal/exec/shellcmd"
-	"github.com/meshnode/meshnode/internal/frontend/envplan"
+	"github.com/meshnode/meshnode/internal/cli/frontend/envplan"
+	"github.com/meshnode/meshnode/internal/core/task/shellcmd"
 )
 
 // IsNeeded reports whether the commands of a plan need a launcher.

@@ -16,7 +16,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/meshnode/meshnode/internal/frontend/envplan"
+	"github.com/meshnode/meshnode/internal/cli/frontend/envplan"
 )
 
 var (

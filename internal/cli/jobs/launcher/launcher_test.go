@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/meshnode/meshnode/internal/exec/envspec"
-	"github.com/meshnode/meshnode/internal/frontend/envplan"
+	"github.com/meshnode/meshnode/internal/cli/frontend/envplan"
+	"github.com/meshnode/meshnode/internal/feature/environments/envspec"
 	"github.com/meshnode/meshnode/internal/testkit/needs"
 )
 

@@ -14,8 +14,8 @@ import (
 	"github.com/meshnode/meshnode/internal/base/quantity"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
-	"github.com/meshnode/meshnode/internal/frontend/sbatch"
-	"github.com/meshnode/meshnode/internal/job/candidate"
+	"github.com/meshnode/meshnode/internal/compat/slurm"
+	"github.com/meshnode/meshnode/internal/core/job/candidate"
 	"github.com/meshnode/meshnode/internal/server/localapi"
 	"github.com/meshnode/meshnode/internal/server/localapi/route"
 	"github.com/meshnode/meshnode/protocol"
@@ -56,7 +56,7 @@ func Architectures(ctx context.Context, c *localapi.Client, need protocol.Requir
 // checkReleases fails if a node of an earlier release would handle the job. Such a node accepts the label of images
 // from its owner, and its own messages even suggest that. It would then run the commands without their image.
 func checkReleases(members []api.PeerCandidate) error {
-	if slices.ContainsFunc(members, func(m api.PeerCandidate) bool { return m.Peer.Self && sbatch.IsOutdated(m.Peer) }) {
+	if slices.ContainsFunc(members, func(m api.PeerCandidate) bool { return m.Peer.Self && slurm.IsOutdated(m.Peer) }) {
 		return fmt.Errorf("%w, and does not support --image", route.ErrOldNode)
 	}
 	for _, m := range members {

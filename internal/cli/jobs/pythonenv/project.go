@@ -13,10 +13,10 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/meshnode/meshnode/internal/base/disk"
 	"github.com/meshnode/meshnode/internal/base/lifetime"
+	"github.com/meshnode/meshnode/internal/cli/frontend/envplan"
 	"github.com/meshnode/meshnode/internal/cli/jobs/pyrun"
-	"github.com/meshnode/meshnode/internal/frontend/envplan"
-	"github.com/meshnode/meshnode/internal/sys/disk"
 )
 
 const (

@@ -13,8 +13,8 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/cli/node/config"
-	"github.com/meshnode/meshnode/internal/exec/envcache"
-	"github.com/meshnode/meshnode/internal/exec/envspec"
+	"github.com/meshnode/meshnode/internal/feature/environments/envcache"
+	"github.com/meshnode/meshnode/internal/feature/environments/envspec"
 	"github.com/meshnode/meshnode/internal/server/localapi/route"
 	"github.com/meshnode/meshnode/protocol"
 )

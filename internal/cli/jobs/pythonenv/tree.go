@@ -7,13 +7,13 @@ import (
 	"strings"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/base/filetree"
 	"github.com/meshnode/meshnode/internal/base/quantity"
 	"github.com/meshnode/meshnode/internal/cli/args/input"
+	"github.com/meshnode/meshnode/internal/cli/frontend/localset"
 	"github.com/meshnode/meshnode/internal/cli/node/envtree"
 	"github.com/meshnode/meshnode/internal/cli/ui/progress"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
-	"github.com/meshnode/meshnode/internal/data/localset"
-	"github.com/meshnode/meshnode/internal/sys/filetree"
 	"github.com/meshnode/meshnode/protocol"
 )
 

@@ -7,9 +7,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/meshnode/meshnode/internal/exec/shellcmd"
-	"github.com/meshnode/meshnode/internal/frontend/project"
-	"github.com/meshnode/meshnode/internal/sys/disk"
+	"github.com/meshnode/meshnode/internal/base/disk"
+	"github.com/meshnode/meshnode/internal/cli/frontend/project"
+	"github.com/meshnode/meshnode/internal/core/task/shellcmd"
 )
 
 // What a task returns for a protected entry is set aside, whatever Receiver.Existing says. So are the changes to a

@@ -9,8 +9,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/meshnode/meshnode/internal/frontend/project"
-	"github.com/meshnode/meshnode/internal/sys/disk"
+	"github.com/meshnode/meshnode/internal/base/disk"
+	"github.com/meshnode/meshnode/internal/cli/frontend/project"
 )
 
 // maxBase leaves room in a file's name for what tells its versions apart.

@@ -5,9 +5,9 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/meshnode/meshnode/internal/base/filetree"
 	"github.com/meshnode/meshnode/internal/base/merge"
-	"github.com/meshnode/meshnode/internal/frontend/dirrecord"
-	"github.com/meshnode/meshnode/internal/sys/filetree"
+	"github.com/meshnode/meshnode/internal/cli/frontend/dirrecord"
 )
 
 // Finish must follow the last call of Merge, even after an error. It gives the files their final times, and records them.

@@ -9,8 +9,8 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/meshnode/meshnode/internal/exec/shellcmd"
-	"github.com/meshnode/meshnode/internal/sys/filetree"
+	"github.com/meshnode/meshnode/internal/base/filetree"
+	"github.com/meshnode/meshnode/internal/core/task/shellcmd"
 )
 
 // A worker may return two names that are one on this disk, such as X.txt and x.txt. The first keeps its place, and

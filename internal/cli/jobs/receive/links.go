@@ -11,9 +11,9 @@ import (
 	"strings"
 	"syscall"
 
-	"github.com/meshnode/meshnode/internal/exec/shellcmd"
-	"github.com/meshnode/meshnode/internal/frontend/project"
-	"github.com/meshnode/meshnode/internal/sys/filetree"
+	"github.com/meshnode/meshnode/internal/base/filetree"
+	"github.com/meshnode/meshnode/internal/cli/frontend/project"
+	"github.com/meshnode/meshnode/internal/core/task/shellcmd"
 )
 
 // A worker chooses names and the targets of links, so nothing is written through a link that it has returned.

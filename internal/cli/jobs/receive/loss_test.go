@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/meshnode/meshnode/internal/frontend/dirrecord"
+	"github.com/meshnode/meshnode/internal/cli/frontend/dirrecord"
 	"github.com/meshnode/meshnode/protocol"
 )
 

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/meshnode/meshnode/internal/frontend/dirrecord"
+	"github.com/meshnode/meshnode/internal/cli/frontend/dirrecord"
 	"github.com/meshnode/meshnode/protocol"
 )
 

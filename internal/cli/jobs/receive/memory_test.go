@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/meshnode/meshnode/internal/exec/shellcmd"
-	"github.com/meshnode/meshnode/internal/frontend/dirrecord"
+	"github.com/meshnode/meshnode/internal/cli/frontend/dirrecord"
+	"github.com/meshnode/meshnode/internal/core/task/shellcmd"
 	"github.com/meshnode/meshnode/protocol"
 )
 

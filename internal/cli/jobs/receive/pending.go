@@ -8,10 +8,10 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/meshnode/meshnode/internal/exec/shellcmd"
-	"github.com/meshnode/meshnode/internal/frontend/dirrecord"
-	"github.com/meshnode/meshnode/internal/sys/disk"
-	"github.com/meshnode/meshnode/internal/sys/filetree"
+	"github.com/meshnode/meshnode/internal/base/disk"
+	"github.com/meshnode/meshnode/internal/base/filetree"
+	"github.com/meshnode/meshnode/internal/cli/frontend/dirrecord"
+	"github.com/meshnode/meshnode/internal/core/task/shellcmd"
 )
 
 // pendingFile is a temporary file that Close renames into place.

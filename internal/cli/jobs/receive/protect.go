@@ -8,9 +8,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/meshnode/meshnode/internal/exec/shellcmd"
-	"github.com/meshnode/meshnode/internal/frontend/project"
-	"github.com/meshnode/meshnode/internal/sys/filetree"
+	"github.com/meshnode/meshnode/internal/base/filetree"
+	"github.com/meshnode/meshnode/internal/cli/frontend/project"
+	"github.com/meshnode/meshnode/internal/core/task/shellcmd"
 )
 
 // A job never changes a repository, a .env or an environment that was here before the Receiver, unless the user

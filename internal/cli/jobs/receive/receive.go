@@ -24,9 +24,9 @@ import (
 	"syscall"
 
 	"github.com/meshnode/meshnode/internal/base/cause"
-	"github.com/meshnode/meshnode/internal/exec/shellcmd"
-	"github.com/meshnode/meshnode/internal/frontend/dirrecord"
-	"github.com/meshnode/meshnode/internal/sys/filetree"
+	"github.com/meshnode/meshnode/internal/base/filetree"
+	"github.com/meshnode/meshnode/internal/cli/frontend/dirrecord"
+	"github.com/meshnode/meshnode/internal/core/task/shellcmd"
 )
 
 // Existing says what happens to a file that was there before the Receiver, and that a task has not seen.

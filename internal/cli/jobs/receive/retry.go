@@ -10,8 +10,8 @@ import (
 	"slices"
 
 	"github.com/meshnode/meshnode/internal/base/merge"
-	"github.com/meshnode/meshnode/internal/exec/shellcmd"
-	"github.com/meshnode/meshnode/internal/frontend/dirrecord"
+	"github.com/meshnode/meshnode/internal/cli/frontend/dirrecord"
+	"github.com/meshnode/meshnode/internal/core/task/shellcmd"
 )
 
 // A retry reports its changes against what was sent, but the directory may have received the files of the jobs

@@ -7,7 +7,7 @@ import (
 	"os"
 	"reflect"
 
-	"github.com/meshnode/meshnode/internal/exec/shellcmd"
+	"github.com/meshnode/meshnode/internal/core/task/shellcmd"
 	"github.com/meshnode/meshnode/protocol"
 )
 

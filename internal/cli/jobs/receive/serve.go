@@ -12,7 +12,7 @@ import (
 	"strings"
 	"syscall"
 
-	"github.com/meshnode/meshnode/internal/frontend/project"
+	"github.com/meshnode/meshnode/internal/cli/frontend/project"
 )
 
 // A Python program starts the meshnode program with the argument serveArgument, so that files are written with

@@ -8,8 +8,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/meshnode/meshnode/internal/exec/shellcmd"
-	"github.com/meshnode/meshnode/internal/frontend/dirrecord"
+	"github.com/meshnode/meshnode/internal/cli/frontend/dirrecord"
+	"github.com/meshnode/meshnode/internal/core/task/shellcmd"
 )
 
 // A task may replace a directory with a file or a link, and the other way around. What is here then goes to the

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/meshnode/meshnode/internal/exec/shellcmd"
+	"github.com/meshnode/meshnode/internal/core/task/shellcmd"
 )
 
 // listing describes the files and links below r.Dir. It calls the directory of the backups "backup".

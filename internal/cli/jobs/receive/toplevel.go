@@ -6,7 +6,7 @@ import (
 	"path/filepath"
 	"slices"
 
-	"github.com/meshnode/meshnode/internal/frontend/project"
+	"github.com/meshnode/meshnode/internal/cli/frontend/project"
 )
 
 // The .git and the .env files of Receiver.Dir itself are protected more than those of its subdirectories. If they

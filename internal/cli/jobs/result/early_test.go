@@ -10,8 +10,8 @@ import (
 	"testing/synctest"
 
 	"github.com/meshnode/meshnode/api"
-	"github.com/meshnode/meshnode/internal/ipld/dag"
-	"github.com/meshnode/meshnode/internal/ipld/unixfs"
+	"github.com/meshnode/meshnode/internal/core/data/dag"
+	"github.com/meshnode/meshnode/internal/core/data/unixfs"
 	"github.com/meshnode/meshnode/protocol"
 )
 

@@ -12,7 +12,7 @@ import (
 	"strings"
 
 	"github.com/meshnode/meshnode/internal/cli/jobs/receive"
-	"github.com/meshnode/meshnode/internal/exec/shellcmd"
+	"github.com/meshnode/meshnode/internal/core/task/shellcmd"
 	"github.com/meshnode/meshnode/protocol"
 )
 

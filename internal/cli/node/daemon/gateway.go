@@ -9,7 +9,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/meshnode/meshnode/internal/cli/ui/advice"
-	"github.com/meshnode/meshnode/internal/server/gateway"
+	"github.com/meshnode/meshnode/internal/compat/ipfs/gateway"
 	"github.com/meshnode/meshnode/internal/server/localapi"
 	"github.com/meshnode/meshnode/internal/server/metrics"
 	"github.com/meshnode/meshnode/node"

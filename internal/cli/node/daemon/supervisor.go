@@ -6,8 +6,8 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/meshnode/meshnode/internal/base/cgroup"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
-	"github.com/meshnode/meshnode/internal/sys/cgroup"
 )
 
 // ServiceVariable is set by the services that meshnode service installs. Its value is the

@@ -10,8 +10,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/meshnode/meshnode/internal/data/localset"
-	"github.com/meshnode/meshnode/internal/sys/disk"
+	"github.com/meshnode/meshnode/internal/base/disk"
+	"github.com/meshnode/meshnode/internal/cli/frontend/localset"
 )
 
 // The bytecode that this machine has compiled spares a new node most of the time of its first import. Its header

@@ -7,9 +7,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/meshnode/meshnode/internal/exec/secret"
-	"github.com/meshnode/meshnode/internal/frontend/project"
-	"github.com/meshnode/meshnode/internal/sys/disk"
+	"github.com/meshnode/meshnode/internal/base/disk"
+	"github.com/meshnode/meshnode/internal/cli/frontend/project"
+	"github.com/meshnode/meshnode/internal/core/task/secret"
 )
 
 // Every member can read an environment that is sent. Its settings therefore follow the rule for a project's files.

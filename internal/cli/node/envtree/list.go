@@ -5,7 +5,7 @@ import (
 	"os"
 	"slices"
 
-	"github.com/meshnode/meshnode/internal/sys/filetree"
+	"github.com/meshnode/meshnode/internal/base/filetree"
 )
 
 // List is like Scan for given files: the local path of each name, and the text of further ones. It leaves out

@@ -11,7 +11,7 @@ import (
 	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/node/config"
 	"github.com/meshnode/meshnode/internal/cli/node/daemon"
-	"github.com/meshnode/meshnode/internal/doctor/checkup"
+	"github.com/meshnode/meshnode/internal/feature/doctor/checkup"
 	"github.com/meshnode/meshnode/node"
 )
 

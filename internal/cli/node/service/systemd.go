@@ -8,8 +8,8 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"github.com/meshnode/meshnode/internal/base/cgroup"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
-	"github.com/meshnode/meshnode/internal/sys/cgroup"
 )
 
 type systemd struct{}

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/meshnode/meshnode/api"
-	"github.com/meshnode/meshnode/internal/dataflow/ops"
+	"github.com/meshnode/meshnode/internal/core/task/ops"
 	"github.com/meshnode/meshnode/protocol"
 )
 

@@ -10,7 +10,7 @@ import (
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/node/config"
-	"github.com/meshnode/meshnode/internal/net/mesh"
+	"github.com/meshnode/meshnode/internal/core/net/mesh"
 	"github.com/meshnode/meshnode/internal/server/localapi"
 )
 

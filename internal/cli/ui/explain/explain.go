@@ -12,8 +12,8 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
-	"github.com/meshnode/meshnode/internal/job/jobquery"
-	"github.com/meshnode/meshnode/internal/job/overview"
+	"github.com/meshnode/meshnode/internal/core/job/jobquery"
+	"github.com/meshnode/meshnode/internal/feature/doctor/overview"
 	"github.com/meshnode/meshnode/protocol"
 )
 

@@ -9,10 +9,10 @@ import (
 	"github.com/meshnode/meshnode/internal/base/location"
 	"github.com/meshnode/meshnode/internal/base/quantity"
 	"github.com/meshnode/meshnode/internal/base/shellword"
+	"github.com/meshnode/meshnode/internal/cli/frontend/pipeline"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
-	"github.com/meshnode/meshnode/internal/exec/secret"
-	"github.com/meshnode/meshnode/internal/frontend/pipeline"
-	"github.com/meshnode/meshnode/internal/job/overview"
+	"github.com/meshnode/meshnode/internal/core/task/secret"
+	"github.com/meshnode/meshnode/internal/feature/doctor/overview"
 	"github.com/meshnode/meshnode/protocol"
 )
 

@@ -4,7 +4,7 @@ import (
 	"fmt"
 
 	"github.com/meshnode/meshnode/api"
-	"github.com/meshnode/meshnode/internal/job/jobquery"
+	"github.com/meshnode/meshnode/internal/core/job/jobquery"
 )
 
 // schedule presents a script that runs at given times. Its commands are its runs.

@@ -12,7 +12,7 @@ import (
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/lifetime"
 	"github.com/meshnode/meshnode/internal/base/sorting"
-	"github.com/meshnode/meshnode/internal/data/entries"
+	"github.com/meshnode/meshnode/internal/core/data/entries"
 	"github.com/meshnode/meshnode/protocol"
 )
 

@@ -11,7 +11,7 @@ import (
 	"github.com/meshnode/meshnode/internal/base/lifetime"
 	"github.com/meshnode/meshnode/internal/feature/access/locate"
 	"github.com/meshnode/meshnode/internal/feature/services/balance"
-	"github.com/meshnode/meshnode/internal/job/service/watch"
+	"github.com/meshnode/meshnode/internal/feature/services/watch"
 	"github.com/meshnode/meshnode/protocol"
 )
 

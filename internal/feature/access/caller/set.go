@@ -14,8 +14,8 @@ import (
 	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/base/lifetime"
 	"github.com/meshnode/meshnode/internal/core/job/rights"
-	"github.com/meshnode/meshnode/internal/exec/tenant"
 	"github.com/meshnode/meshnode/internal/feature/access/locate"
+	"github.com/meshnode/meshnode/internal/feature/sandbox/tenant"
 	"github.com/meshnode/meshnode/protocol"
 )
 

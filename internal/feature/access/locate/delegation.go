@@ -11,9 +11,9 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/lifetime"
+	"github.com/meshnode/meshnode/internal/core/job/client"
 	"github.com/meshnode/meshnode/internal/core/job/rights"
 	"github.com/meshnode/meshnode/internal/feature/access/sshserver"
-	"github.com/meshnode/meshnode/internal/job/client"
 	"github.com/meshnode/meshnode/protocol"
 )
 

@@ -13,10 +13,10 @@ import (
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/base/lifetime"
+	"github.com/meshnode/meshnode/internal/core/job/client"
+	"github.com/meshnode/meshnode/internal/core/job/jobquery"
 	"github.com/meshnode/meshnode/internal/core/job/rights"
 	"github.com/meshnode/meshnode/internal/feature/access/sshserver"
-	"github.com/meshnode/meshnode/internal/job/client"
-	"github.com/meshnode/meshnode/internal/job/jobquery"
 	"github.com/meshnode/meshnode/protocol"
 )
 

@@ -11,10 +11,10 @@ import (
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/fanout"
 	"github.com/meshnode/meshnode/internal/base/sorting"
+	"github.com/meshnode/meshnode/internal/core/job/livelog"
+	"github.com/meshnode/meshnode/internal/core/net/cluster"
+	"github.com/meshnode/meshnode/internal/core/net/rpc"
 	"github.com/meshnode/meshnode/internal/feature/access/sshserver"
-	"github.com/meshnode/meshnode/internal/job/livelog"
-	"github.com/meshnode/meshnode/internal/net/cluster"
-	"github.com/meshnode/meshnode/internal/net/rpc"
 	"github.com/meshnode/meshnode/protocol"
 )
 

@@ -17,7 +17,7 @@ import (
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/lifetime"
 	"github.com/meshnode/meshnode/internal/core/job/rights"
-	"github.com/meshnode/meshnode/internal/exec/attach"
+	"github.com/meshnode/meshnode/internal/feature/access/attach"
 	"github.com/meshnode/meshnode/internal/feature/access/sshclient"
 	"github.com/meshnode/meshnode/protocol"
 )

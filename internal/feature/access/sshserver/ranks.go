@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/meshnode/meshnode/internal/core/job/rights"
-	"github.com/meshnode/meshnode/internal/exec/attach"
+	"github.com/meshnode/meshnode/internal/feature/access/attach"
 	"github.com/meshnode/meshnode/protocol"
 )
 

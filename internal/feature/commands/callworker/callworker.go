@@ -15,9 +15,9 @@ import (
 	"github.com/meshnode/meshnode/internal/base/frame"
 	"github.com/meshnode/meshnode/internal/base/lifetime"
 	"github.com/meshnode/meshnode/internal/base/stream"
-	native "github.com/meshnode/meshnode/internal/exec/command"
-	"github.com/meshnode/meshnode/internal/exec/subprocess"
-	"github.com/meshnode/meshnode/internal/pool/calls"
+	"github.com/meshnode/meshnode/internal/core/pool/calls"
+	native "github.com/meshnode/meshnode/internal/feature/commands/command"
+	"github.com/meshnode/meshnode/internal/feature/subprocess"
 	"github.com/meshnode/meshnode/protocol"
 )
 

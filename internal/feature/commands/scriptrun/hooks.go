@@ -3,9 +3,9 @@ package scriptrun
 import (
 	"context"
 
-	"github.com/meshnode/meshnode/internal/exec/subprocess"
-	"github.com/meshnode/meshnode/internal/exec/task"
-	"github.com/meshnode/meshnode/internal/exec/workspace"
+	"github.com/meshnode/meshnode/internal/core/task"
+	"github.com/meshnode/meshnode/internal/core/task/workspace"
+	"github.com/meshnode/meshnode/internal/feature/subprocess"
 )
 
 // scriptHooks is the life of one attempt of a script. The hooks run in this order, then the script runs, and

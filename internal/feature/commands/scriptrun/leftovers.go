@@ -3,8 +3,8 @@ package scriptrun
 import (
 	"context"
 
-	"github.com/meshnode/meshnode/internal/exec/command"
-	"github.com/meshnode/meshnode/internal/exec/task"
+	"github.com/meshnode/meshnode/internal/core/task"
+	"github.com/meshnode/meshnode/internal/feature/commands/command"
 )
 
 // Leftovers keeps the files that scripts do not return; see package leftover.

@@ -5,8 +5,8 @@ import (
 	"io"
 	"strings"
 
-	"github.com/meshnode/meshnode/internal/exec/task"
-	"github.com/meshnode/meshnode/internal/exec/workspace"
+	"github.com/meshnode/meshnode/internal/core/task"
+	"github.com/meshnode/meshnode/internal/core/task/workspace"
 	"github.com/meshnode/meshnode/protocol"
 )
 

@@ -4,8 +4,8 @@ import (
 	"context"
 	"io"
 
-	"github.com/meshnode/meshnode/internal/exec/command"
-	"github.com/meshnode/meshnode/internal/exec/shellcmd"
+	"github.com/meshnode/meshnode/internal/core/task/shellcmd"
+	"github.com/meshnode/meshnode/internal/feature/commands/command"
 )
 
 // reportHook starts a script's report with the standard output of its earlier runs. The rest of the report also

@@ -5,8 +5,8 @@ import (
 	"crypto/rand"
 	"path/filepath"
 
-	"github.com/meshnode/meshnode/internal/exec/workspace"
-	"github.com/meshnode/meshnode/internal/sys/filetree"
+	"github.com/meshnode/meshnode/internal/base/filetree"
+	"github.com/meshnode/meshnode/internal/core/task/workspace"
 )
 
 // savedDirHook creates the directory through which the files of earlier runs reach the script's own directory.

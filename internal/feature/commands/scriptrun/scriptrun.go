@@ -9,9 +9,9 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/meshnode/meshnode/internal/exec/attach"
-	"github.com/meshnode/meshnode/internal/exec/subprocess"
-	"github.com/meshnode/meshnode/internal/exec/task"
+	"github.com/meshnode/meshnode/internal/core/task"
+	"github.com/meshnode/meshnode/internal/feature/access/attach"
+	"github.com/meshnode/meshnode/internal/feature/subprocess"
 )
 
 // Runner runs the scripts of a node. It is safe for concurrent use.

@@ -6,9 +6,9 @@ import (
 	"errors"
 
 	"github.com/meshnode/meshnode/internal/base/lifetime"
-	"github.com/meshnode/meshnode/internal/exec/command"
-	"github.com/meshnode/meshnode/internal/exec/task"
-	"github.com/meshnode/meshnode/internal/exec/workspace"
+	"github.com/meshnode/meshnode/internal/core/task"
+	"github.com/meshnode/meshnode/internal/core/task/workspace"
+	"github.com/meshnode/meshnode/internal/feature/commands/command"
 )
 
 // watchHook makes the command run as a script, whose checkpoint is saved while it runs and after it has failed.

@@ -10,7 +10,7 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/lifetime"
-	"github.com/meshnode/meshnode/internal/job/service"
+	"github.com/meshnode/meshnode/internal/core/job/service"
 	"github.com/meshnode/meshnode/protocol"
 )
 

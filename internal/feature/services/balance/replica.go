@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/meshnode/meshnode/api"
-	"github.com/meshnode/meshnode/internal/job/service"
+	"github.com/meshnode/meshnode/internal/core/job/service"
 	"github.com/meshnode/meshnode/protocol"
 )
 

@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/core/job/service"
 	"github.com/meshnode/meshnode/internal/feature/access/sshclient"
-	"github.com/meshnode/meshnode/internal/job/service"
 	"github.com/meshnode/meshnode/protocol"
 )
 

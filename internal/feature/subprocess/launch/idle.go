@@ -8,7 +8,7 @@ import (
 
 	"github.com/meshnode/meshnode/internal/base/stream"
 	"github.com/meshnode/meshnode/internal/core/task/program"
-	"github.com/meshnode/meshnode/internal/exec/subprocess"
+	"github.com/meshnode/meshnode/internal/feature/subprocess"
 	"github.com/meshnode/meshnode/protocol"
 )
 

@@ -8,12 +8,12 @@ import (
 	"io"
 	"path/filepath"
 
-	"github.com/meshnode/meshnode/internal/exec/filecache"
-	"github.com/meshnode/meshnode/internal/exec/gpu"
-	"github.com/meshnode/meshnode/internal/exec/resource"
-	"github.com/meshnode/meshnode/internal/exec/subprocess"
-	"github.com/meshnode/meshnode/internal/exec/task"
-	"github.com/meshnode/meshnode/internal/exec/usage"
+	"github.com/meshnode/meshnode/internal/core/task"
+	"github.com/meshnode/meshnode/internal/core/task/gpu"
+	"github.com/meshnode/meshnode/internal/core/task/resource"
+	"github.com/meshnode/meshnode/internal/core/task/usage"
+	"github.com/meshnode/meshnode/internal/feature/subprocess"
+	"github.com/meshnode/meshnode/internal/feature/subprocess/filecache"
 	"github.com/meshnode/meshnode/protocol"
 )
 

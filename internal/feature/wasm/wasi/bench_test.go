@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/meshnode/meshnode/internal/exec/subprocess/subprocesstest"
+	"github.com/meshnode/meshnode/internal/feature/subprocess/subprocesstest"
 )
 
 func BenchmarkTinyModule(b *testing.B) {

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/meshnode/meshnode/internal/exec/subprocess"
+	"github.com/meshnode/meshnode/internal/feature/subprocess"
 )
 
 func TestCompileGoIsReproducible(t *testing.T) {

@@ -11,9 +11,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/meshnode/meshnode/internal/exec/resource"
-	"github.com/meshnode/meshnode/internal/exec/subprocess"
-	"github.com/meshnode/meshnode/internal/exec/subprocess/subprocesstest"
+	"github.com/meshnode/meshnode/internal/core/task/resource"
+	"github.com/meshnode/meshnode/internal/feature/subprocess"
+	"github.com/meshnode/meshnode/internal/feature/subprocess/subprocesstest"
 	"github.com/meshnode/meshnode/protocol"
 )
 

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/meshnode/meshnode/internal/base/sorting"
-	"github.com/meshnode/meshnode/internal/exec/subprocess"
+	"github.com/meshnode/meshnode/internal/feature/subprocess"
 )
 
 // fileSystem presents a program's files to a module as one read-only directory. Only these names

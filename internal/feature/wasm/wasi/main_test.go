@@ -9,8 +9,8 @@ import (
 
 	"go.uber.org/goleak"
 
-	"github.com/meshnode/meshnode/internal/exec/subprocess"
-	"github.com/meshnode/meshnode/internal/exec/subprocess/subprocesstest"
+	"github.com/meshnode/meshnode/internal/feature/subprocess"
+	"github.com/meshnode/meshnode/internal/feature/subprocess/subprocesstest"
 )
 
 var (

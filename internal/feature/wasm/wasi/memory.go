@@ -5,8 +5,8 @@ import (
 
 	"github.com/tetratelabs/wazero/experimental"
 
-	"github.com/meshnode/meshnode/internal/exec/resource"
-	"github.com/meshnode/meshnode/internal/exec/subprocess"
+	"github.com/meshnode/meshnode/internal/core/task/resource"
+	"github.com/meshnode/meshnode/internal/feature/subprocess"
 	"github.com/meshnode/meshnode/protocol"
 )
 

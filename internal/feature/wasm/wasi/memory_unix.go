@@ -7,7 +7,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/meshnode/meshnode/internal/exec/resource"
+	"github.com/meshnode/meshnode/internal/core/task/resource"
 )
 
 // reserve reserves an address range without committing memory.

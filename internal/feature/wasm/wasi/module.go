@@ -11,7 +11,7 @@ package wasi
 import (
 	"path/filepath"
 
-	"github.com/meshnode/meshnode/internal/exec/subprocess"
+	"github.com/meshnode/meshnode/internal/feature/subprocess"
 	"github.com/meshnode/meshnode/protocol"
 )
 

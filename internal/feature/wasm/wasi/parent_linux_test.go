@@ -4,8 +4,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/meshnode/meshnode/internal/exec/subprocess/subprocesstest"
-	"github.com/meshnode/meshnode/internal/sys/proc"
+	"github.com/meshnode/meshnode/internal/base/proc"
+	"github.com/meshnode/meshnode/internal/feature/subprocess/subprocesstest"
 )
 
 // TestKilledNodeLeavesNoModule kills a pool's process while a module is in an infinite loop.

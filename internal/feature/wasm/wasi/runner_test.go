@@ -4,8 +4,8 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/meshnode/meshnode/internal/exec/subprocess"
-	"github.com/meshnode/meshnode/internal/exec/subprocess/subprocesstest"
+	"github.com/meshnode/meshnode/internal/feature/subprocess"
+	"github.com/meshnode/meshnode/internal/feature/subprocess/subprocesstest"
 	"github.com/meshnode/meshnode/protocol"
 )
 

@@ -12,9 +12,9 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/cause"
-	"github.com/meshnode/meshnode/internal/data/bundlefile"
-	"github.com/meshnode/meshnode/internal/ipld/car"
-	"github.com/meshnode/meshnode/internal/ipld/dag"
+	"github.com/meshnode/meshnode/internal/core/data/bundlefile"
+	"github.com/meshnode/meshnode/internal/core/data/car"
+	"github.com/meshnode/meshnode/internal/core/data/dag"
 	"github.com/meshnode/meshnode/internal/server/localapi/route"
 	"github.com/meshnode/meshnode/protocol"
 )

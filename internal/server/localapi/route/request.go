@@ -16,7 +16,7 @@ import (
 	"sync"
 
 	"github.com/meshnode/meshnode/api"
-	"github.com/meshnode/meshnode/internal/sys/localfile"
+	"github.com/meshnode/meshnode/internal/base/localfile"
 	"github.com/meshnode/meshnode/protocol"
 )
 

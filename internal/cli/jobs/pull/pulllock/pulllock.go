@@ -10,8 +10,8 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/meshnode/meshnode/internal/base/disk"
 	"github.com/meshnode/meshnode/internal/base/lifetime"
-	"github.com/meshnode/meshnode/internal/sys/disk"
 )
 
 const (

@@ -1,0 +1,28 @@
+package bundle
+
+import (
+	"strings"
+
+	"github.com/meshnode/meshnode/internal/cli/frontend/dirrecord"
+)
+
+// Inputs returns the record of the working directory, and the local files that have been packed so far. It leaves out
+// the files of repositories, which Git changes even when it only reads.
+func (b *Bundle) Inputs() (dirrecord.Dir, dirrecord.Inputs) {
+	dir, inputs := dirrecord.Of(b.dir), dirrecord.Inputs{}
+	add := func(entries map[string]entry) {
+		for _, e := range entries {
+			isFile := e.info != nil && (e.link != "" || !e.info.IsDir())
+			if isFile && !strings.Contains("/"+e.local, "/.git/") {
+				input := dirrecord.InputOf(e.info)
+				input.IsLink = e.link != ""
+				inputs[dir.Key(e.local)] = input
+			}
+		}
+	}
+	add(b.own)
+	if b.shared != nil {
+		add(b.shared.entries)
+	}
+	return dir, inputs
+}

@@ -1,0 +1,458 @@
+package repair
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/base/cause"
+	"github.com/meshnode/meshnode/internal/base/lifetime"
+	"github.com/meshnode/meshnode/internal/core/net/cluster"
+	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/scheduler"
+)
+
+const (
+	// drainPoll is how often a drain checks its progress.
+	drainPoll = 25 * time.Millisecond
+	// ackTimeout is how long a drain waits while no message is acknowledged. A coordinator with a
+	// full disk never acknowledges any.
+	ackTimeout = 10 * time.Second
+	// maxUnacknowledged bounds the ledger messages that a drain has in flight.
+	maxUnacknowledged = 512
+)
+
+// The reasons why a drain is interrupted.
+var (
+	errDrainTimeout  = errors.New("its time is up")
+	errDrainCanceled = cause.Mark(errors.New("it was taken back into work"), cause.ErrDrainInterrupted)
+	errDraining      = cause.Mark(errors.New("another command is draining it already"), cause.ErrDrainInterrupted)
+)
+
+// Worker is the part of a node that runs tasks and keeps ledgers. Its methods fail when the node
+// stops.
+type Worker interface {
+	// Drain returns the queued tasks to their coordinators, and with now the running ones too.
+	Drain(ctx context.Context, now bool) error
+	Undrain(ctx context.Context) error
+	// Backlog counts unreported tasks and unacknowledged messages.
+	Backlog(ctx context.Context) (tasks, messages int, err error)
+	// SendLedger sends a job's whole ledger to its coordinators until they acknowledge it.
+	SendLedger(ctx context.Context, job protocol.CID) error
+}
+
+// Entries is the replicated store of names, keys and pins.
+type Entries interface {
+	Count() int
+	List(ctx context.Context, space protocol.Space, prefix string) (map[string]*protocol.Entry, error)
+	// HandAll returns when other nodes have every entry of this one.
+	HandAll(ctx context.Context) error
+}
+
+// Submitter keeps the inputs of the jobs that this node has started before their commit.
+type Submitter interface {
+	// DetachAll copies their input files into the store, so that a restart can continue them.
+	DetachAll(ctx context.Context)
+	// CommitAll waits for an attempt to commit each of them, and returns an error for each that remains.
+	CommitAll(ctx context.Context) (failures []error)
+}
+
+// Registers holds this node's replicas of the state of durable actors.
+type Registers interface {
+	// HandOver moves them to other nodes. It returns how many actors still lack a majority of their
+	// replicas without this node, and why, if that is known.
+	HandOver(ctx context.Context) (stranded int, why error)
+}
+
+// Checkpoints holds this node's records of the checkpoints of scripts, and of the files that jobs inherit.
+type Checkpoints interface {
+	// HandOver sends them to the nodes that will be asked for them, and with makeCopies their content too. It
+	// returns the number of jobs for which that has failed, and why.
+	HandOver(ctx context.Context, makeCopies bool) (failed int, why error)
+}
+
+// DrainConfig holds the dependencies of a Drainer. Every field is required.
+type DrainConfig struct {
+	Loop      *Loop
+	Worker    Worker
+	Submitter Submitter
+	// Processes counts the running workers of calls that cannot be repeated on another node. A drain
+	// waits for them as it does for tasks.
+	Processes   func() int
+	Registers   Registers
+	Checkpoints Checkpoints
+	// HandKeys passes the keys of jobs' variables on to other nodes. It returns the jobs that cannot run without this
+	// node nevertheless, or nil.
+	HandKeys func(context.Context) *api.BlockedJobs
+	// Quiesce waits for incoming copies, and pins legacy content, which other nodes would otherwise
+	// keep only for a time.
+	Quiesce func(context.Context) error
+	// Leave makes the node leave the mesh.
+	Leave func()
+}
+
+// Drainer takes a node out of service and copies its data to other nodes.
+type Drainer struct {
+	DrainConfig
+	cluster *cluster.Cluster
+
+	mu     sync.Mutex
+	cancel context.CancelCauseFunc // of the drain in progress, if any
+	done   chan struct{}           // closed when it ends
+}
+
+// NewDrainer returns a Drainer.
+func NewDrainer(cfg DrainConfig) *Drainer {
+	return &Drainer{DrainConfig: cfg, cluster: cfg.Loop.cfg.Cluster}
+}
+
+// begin registers a drain. Only one may run at a time.
+func (d *Drainer) begin(ctx context.Context) (_ context.Context, end func(), _ error) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.cancel != nil {
+		return nil, nil, fmt.Errorf("%w: %w", api.ErrNotDrained, errDraining)
+	}
+	ctx, d.cancel = context.WithCancelCause(ctx)
+	d.done = make(chan struct{})
+	return ctx, func() {
+		d.mu.Lock()
+		defer d.mu.Unlock()
+		d.cancel(nil)
+		d.cancel = nil
+		close(d.done)
+	}, nil
+}
+
+// Drain implements node.Node.Drain.
+func (d *Drainer) Drain(ctx context.Context, o api.DrainOptions, report func(api.DrainStatus)) (api.DrainStatus, error) {
+	if report == nil {
+		report = func(api.DrainStatus) {}
+	}
+	if err := d.Loop.cfg.Group.Err(); err != nil {
+		return api.DrainStatus{}, err
+	}
+	ctx, end, err := d.begin(ctx)
+	if err != nil {
+		return api.DrainStatus{}, err
+	}
+	defer end()
+	blocks, _ := d.Loop.cfg.Store.Stats()
+	hasData := blocks > 0 || d.Loop.cfg.Entries.Count() > 0
+	if !o.Force && hasData && len(d.successors()) == 0 {
+		return api.DrainStatus{}, fmt.Errorf("%w: %w", api.ErrNotDrained, api.ErrNowhere)
+	}
+	if o.Timeout > 0 {
+		timed, cancel := context.WithTimeoutCause(ctx, o.Timeout, errDrainTimeout)
+		defer cancel()
+		ctx = timed
+	}
+	run := &drain{
+		Drainer: d, options: o, report: report, reclaimed: make(chan struct{}),
+		status: api.DrainStatus{Phase: api.DrainTasks}, roots: map[protocol.CID]*drainedRoot{},
+	}
+	wasInService := !d.cluster.Leaving()
+	finishKeys := run.handKeys(ctx)
+	err = run.run(ctx)
+	finishKeys()
+	noRoom := err == nil && run.explainShortage(ctx)
+	if err == nil {
+		run.handCheckpoints(ctx)
+	}
+	failures := d.Submitter.CommitAll(ctx) // after the data, which may have no other copy
+	run.status.Uncommitted = len(failures)
+	if len(failures) > 0 && run.status.Why == "" && ctx.Err() == nil {
+		run.status.Why = failures[0].Error()
+	}
+	if !o.Last { // a stopped node is expected back
+		run.handRegisters(ctx)
+	}
+	run.finishHandover()
+	if err == nil && run.status.Undone() != "" {
+		err = fmt.Errorf("%w: %s", api.ErrNotDrained, run.status.Undone())
+	}
+	if why := context.Cause(ctx); err != nil && why != nil {
+		if !errors.Is(why, errDrainTimeout) && !errors.Is(why, errDrainCanceled) {
+			return run.status, why
+		}
+		err = fmt.Errorf("%w: %w; %s", api.ErrNotDrained, why, run.status.Undone())
+	}
+	mayResume := wasInService && !o.Force && !o.Stay
+	if noRoom && mayResume && ctx.Err() == nil { // the mesh still needs this node's copies
+		failed := d.resume(ctx)
+		run.status.Resumed = failed == nil
+		return run.status, errors.Join(err, failed)
+	}
+	if errors.Is(err, errDrainCanceled) || err != nil && !o.Force {
+		return run.status, err
+	}
+	if !o.Last {
+		d.cluster.Marks().SetDrained(true)
+	}
+	if !o.Stay {
+		run.status.Left = true
+		d.Leave()
+	}
+	return run.status, nil
+}
+
+// Undrain cancels a drain in progress and returns the node to service.
+func (d *Drainer) Undrain(ctx context.Context) error {
+	if err := d.Loop.cfg.Group.Err(); err != nil {
+		return err
+	}
+	d.mu.Lock()
+	cancel, done := d.cancel, d.done
+	d.mu.Unlock()
+	if cancel != nil {
+		cancel(errDrainCanceled)
+		if !lifetime.Await(ctx, done) {
+			return ctx.Err()
+		}
+	}
+	return d.resume(ctx)
+}
+
+// resume returns the node to service.
+func (d *Drainer) resume(ctx context.Context) error {
+	d.cluster.Marks().SetDrained(false)
+	broadcast := d.cluster.SetDraining(false)
+	if err := d.Worker.Undrain(ctx); err != nil {
+		return fmt.Errorf("returning the node to service: %w", err)
+	}
+	broadcast()
+	d.Loop.refreshMembers()
+	d.Loop.cfg.Logger.Info("the node is back in service")
+	return nil
+}
+
+// successors returns the nodes that can take over this node's data.
+func (d *Drainer) successors() []peer.ID { return d.cluster.Others(d.cluster.Storing()) }
+
+// drain is one run of Drainer.Drain.
+type drain struct {
+	*Drainer
+	options api.DrainOptions
+	report  func(api.DrainStatus)
+	pinned  map[protocol.CID]int  // the requested whole copies
+	pieces  []scheduler.Item      // of pinned spread content, that this node holds
+	cached  map[protocol.CID]bool // the roots of the last inventory that nothing keeps
+
+	reclaiming atomic.Bool
+	reclaimed  chan struct{} // closed when reclaim has finished
+
+	mu      sync.Mutex // guards the fields below while copies are made in parallel
+	status  api.DrainStatus
+	roots   map[protocol.CID]*drainedRoot
+	retries int // roots that were tried alone after their batch failed
+	// withdrawn lists the roots of this pass that failed, and that their job no longer needs.
+	withdrawn []protocol.CID
+}
+
+func (d *drain) run(ctx context.Context) error {
+	if err := d.stopWork(ctx); err != nil {
+		return err
+	}
+	d.enter(api.DrainTasks)
+	d.Submitter.DetachAll(ctx)
+	began := time.Now()
+	outOfTime := func() bool { // a script's grace period must leave time for the later phases
+		return d.options.Now && d.options.Timeout > 0 && time.Since(began) > d.options.Timeout/2
+	}
+	if err := d.await(ctx, func() bool { return d.status.Running == 0 || outOfTime() }); err != nil {
+		return err
+	}
+	if err := d.awaitAcks(ctx, 0); err != nil {
+		return err
+	}
+	d.enter(api.DrainLedger)
+	if err := d.readPins(ctx); err != nil { // before they are handed over
+		return err
+	}
+	if err := d.sendLedgers(ctx); err != nil {
+		return err
+	}
+	if err := d.handEntries(ctx); err != nil {
+		return err
+	}
+	d.enter(api.DrainData)
+	if err := d.Quiesce(ctx); err != nil {
+		return err
+	}
+	if err := d.moveData(ctx); err != nil {
+		return err
+	}
+	d.enter(api.DrainDone)
+	return nil
+}
+
+// stopWork marks the node as draining before anything else, so that it stops coordinating jobs and
+// its copies stop counting.
+func (d *drain) stopWork(ctx context.Context) error {
+	d.Loop.cfg.Logger.Info("draining")
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	wg.Go(d.cluster.SetDraining(true))
+	d.Loop.refreshMembers()
+	if err := d.Worker.Drain(ctx, d.options.Now); err != nil {
+		return fmt.Errorf("draining the node: %w", err)
+	}
+	return nil
+}
+
+func (d *drain) enter(phase api.DrainPhase) {
+	d.status.Phase = phase
+	d.report(d.status)
+}
+
+// await polls the worker's backlog until done returns true.
+func (d *drain) await(ctx context.Context, done func() bool) error {
+	for {
+		tasks, messages, err := d.Worker.Backlog(ctx)
+		if err != nil {
+			return fmt.Errorf("draining the node: %w", err)
+		}
+		if !d.options.Now {
+			tasks += d.Processes()
+		}
+		d.status.Running, d.status.Unheard = tasks, messages
+		d.report(d.status)
+		if done() {
+			return nil
+		}
+		if !lifetime.Sleep(ctx, drainPoll) {
+			return ctx.Err()
+		}
+	}
+}
+
+// awaitAcks waits until at most limit messages are unacknowledged, or until there has been no
+// progress for too long. The status reports what remains.
+func (d *drain) awaitAcks(ctx context.Context, limit int) error {
+	fewest, progressed, timeout := math.MaxInt, time.Now(), ackTimeout
+	if d.options.Timeout > 0 { // leave time for the later phases
+		timeout = min(timeout, d.options.Timeout/4)
+	}
+	return d.await(ctx, func() bool {
+		if d.status.Unheard < fewest {
+			fewest, progressed = d.status.Unheard, time.Now()
+		}
+		return d.status.Unheard <= limit || time.Since(progressed) > timeout
+	})
+}
+
+// jobs returns the jobs whose data may have to be copied.
+func (d *drain) jobs() ([]protocol.CID, error) {
+	ids, err := d.Loop.cfg.Jobs.IDs()
+	if d.options.Last {
+		d.Loop.read(func(_ time.Time, m *scheduler.Repair) {
+			ids = slices.DeleteFunc(ids, func(id protocol.CID) bool { return m.Safe(string(id)) })
+		})
+	}
+	return ids, err
+}
+
+// sendLedgers sends the ledgers of jobs to their new coordinators. That includes ended jobs, whose
+// results may be requested later.
+func (d *drain) sendLedgers(ctx context.Context) error {
+	jobs, err := d.jobs()
+	if err != nil {
+		return err
+	}
+	var surveys []*scheduler.Survey
+	for _, id := range jobs {
+		item := scheduler.Item{Root: id, Kind: scheduler.ItemLedger, Copies: 1}
+		surveys = append(surveys, &scheduler.Survey{Key: string(id), Items: []scheduler.Item{item}})
+	}
+	if d.options.Last {
+		d.Loop.survey(ctx, surveys, d.successors(), 1)
+		surveys = slices.DeleteFunc(surveys, func(s *scheduler.Survey) bool { return len(s.Holders[0]) > 0 })
+	}
+	for _, s := range surveys {
+		if err := d.Worker.SendLedger(ctx, protocol.CID(s.Key)); err != nil {
+			return fmt.Errorf("draining the node: %w", err)
+		}
+		if err := d.awaitAcks(ctx, maxUnacknowledged); err != nil {
+			return err
+		}
+	}
+	return d.awaitAcks(ctx, 0)
+}
+
+// handCheckpoints sends the records of checkpoints, without which no node finds the content that moveData has
+// copied. A stopping node makes no further copies, and is expected back, so a failure does not count.
+func (d *drain) handCheckpoints(ctx context.Context) {
+	if d.options.Last {
+		if d.status.Short == 0 { // no node may give up an older checkpoint for one that it cannot fetch
+			_, _ = d.Checkpoints.HandOver(ctx, false)
+		}
+		return
+	}
+
+	failed, why := d.Checkpoints.HandOver(ctx, true)
+	if failed > 0 && d.status.Short == 0 {
+		d.status.Why = why.Error()
+	}
+	d.status.Roots += failed
+	d.status.Short += failed
+}
+
+// handKeys begins to pass on the keys of jobs, so that even a drain that runs out of time names the blocked ones. The
+// function that it returns waits for that, and checks those jobs again, because they may have ended or found a node.
+func (d *drain) handKeys(ctx context.Context) (finish func()) {
+	if d.options.Last { // a stopped node is expected back
+		return func() {}
+	}
+
+	var blocked *api.BlockedJobs
+	var wg sync.WaitGroup
+	wg.Go(func() { blocked = d.HandKeys(ctx) })
+	return func() {
+		wg.Wait()
+		d.status.Blocked = blocked
+		if blocked == nil {
+			return
+		}
+		if still := d.HandKeys(ctx); ctx.Err() == nil {
+			d.status.Blocked = still
+		}
+	}
+}
+
+// handRegisters moves the replicas of durable actors. Other failures take precedence in the status.
+func (d *drain) handRegisters(ctx context.Context) {
+	var why error
+	d.status.Stranded, why = d.Registers.HandOver(ctx)
+	if why != nil && d.status.Short+d.status.Uncommitted == 0 {
+		d.status.Why = why.Error()
+	}
+}
+
+// handEntries copies names, keys and pins to other nodes. It gives up if none remains, as when all
+// nodes are stopped at once; the data phase then reports what is only here.
+func (d *drain) handEntries(ctx context.Context) error {
+	errAlone := errors.New("no other node stores data")
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	d.Loop.cfg.Group.Go(func() {
+		for changed := d.cluster.Changed(); len(d.successors()) > 0; changed = d.cluster.Changed() {
+			if !lifetime.Await(ctx, changed) {
+				return
+			}
+		}
+		cancel(errAlone)
+	})
+	err := d.Loop.cfg.Entries.HandAll(ctx)
+	if errors.Is(context.Cause(ctx), errAlone) {
+		return nil
+	}
+	return err
+}

@@ -1,0 +1,100 @@
+package repair
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/meshnode/meshnode/internal/core/data/replica"
+	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/scheduler"
+	"github.com/meshnode/meshnode/storage"
+)
+
+// This file has the collections that make room for something else.
+
+// Evict removes the caches and the garbage for a copy that does not fit, and reports whether that has freed
+// anything. While collections rest, it only asks for a later one.
+func (c *Collector) Evict(ctx context.Context) (freed bool) {
+	asked := time.Now()
+	release, err := c.evicting.Take(ctx)
+	if err != nil {
+		return false
+	}
+	defer release()
+	switch last := c.lastEviction; {
+	case last.ended.After(asked):
+		return last.freed
+	case asked.Sub(last.ended) < fullRestFactor*last.took:
+		c.DiskFull()
+		return false
+	}
+	began := time.Now()
+	done := c.collectAndLog(ctx, storage.CollectOptions{All: true}) // no time for a second pass
+	if c.yieldEnvs() {
+		done.Blocks += c.collectAndLog(ctx, storage.CollectOptions{All: true}).Blocks
+	}
+	c.lastEviction = eviction{ended: time.Now(), took: time.Since(began), freed: done.Blocks > 0}
+	return c.lastEviction.freed
+}
+
+// yieldEnvs removes unused environments while they take more of the store than is free. It reports whether another
+// collection is worthwhile.
+func (c *Collector) yieldEnvs() bool {
+	return c.Envs != nil && c.Envs.Yield(c.cfg.Store.FreeDisk())
+}
+
+// eviction is the outcome of a collection that a lack of space has caused.
+type eviction struct {
+	ended time.Time
+	took  time.Duration
+	freed bool
+}
+
+// restLeft returns the time until Evict collects again.
+func (c *Collector) restLeft(ctx context.Context) time.Duration {
+	release, err := c.evicting.Take(ctx)
+	if err != nil {
+		return 0
+	}
+	defer release()
+	return fullRestFactor*c.lastEviction.took - time.Since(c.lastEviction.ended)
+}
+
+func (c *Collector) reclaim(ctx context.Context, _ peer.ID, q *replica.Reclaim) (*protocol.PlainAnswer, error) {
+	remove := func(shed map[protocol.CID]bool) error {
+		_, err := c.collect(ctx, storage.CollectOptions{All: true}, q.Job, shed)
+		if err == nil && c.yieldEnvs() {
+			_, err = c.collect(ctx, storage.CollectOptions{All: true}, q.Job, shed)
+		}
+		return err
+	}
+	if !q.Job.Defined() {
+		return &protocol.PlainAnswer{}, remove(nil)
+	}
+	list := func() ([]scheduler.Item, error) { return c.sheddable(ctx, q) }
+	return &protocol.PlainAnswer{}, c.cfg.Replicas.Shedder.Shed(ctx, q.Job, list, remove)
+}
+
+// sheddable returns the copies that a job may give up. Once it has ended, it has no task to make room for.
+func (c *Collector) sheddable(ctx context.Context, q *replica.Reclaim) ([]scheduler.Item, error) {
+	items, _, err := c.cfg.Jobs.Items(ctx, q.Job)
+	ended := slices.ContainsFunc(items, func(item scheduler.Item) bool { return item.Kind == scheduler.ItemLedger })
+	if err != nil || ended {
+		return nil, err
+	}
+	if q.Inputs {
+		leased, err := c.cfg.Replicas.Leases.OfJob(q.Job)
+		if err != nil {
+			return nil, err
+		}
+		items = append(items, leased...)
+	}
+	return slices.DeleteFunc(items, func(item scheduler.Item) bool {
+		_, absent := c.cfg.Store.Size(ctx, item.Root)
+		wanted := item.Job != "" || q.Inputs
+		return absent != nil || !wanted || item.Kind != scheduler.ItemDAG
+	}), nil
+}

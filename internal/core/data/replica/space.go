@@ -1,0 +1,166 @@
+package replica
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"slices"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/meshnode/meshnode/internal/base/fanout"
+	"github.com/meshnode/meshnode/internal/core/net/cluster"
+	"github.com/meshnode/meshnode/internal/core/net/rpc"
+	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/storage"
+)
+
+// ReclaimCall makes a node remove at once the blocks that nothing keeps, as it does when it is full.
+var ReclaimCall = protocol.Call[Reclaim, protocol.PlainAnswer]{Number: 50, Name: "reclaim"}
+
+// Reclaim is the request of ReclaimCall. Earlier releases ignore its fields.
+type Reclaim struct {
+	// Job, if it is set, sheds the copies of its results, and with Inputs those of its inputs too. See
+	// Shedder.Shed.
+	Job    protocol.CID `cbor:"1,keyasint,omitzero"`
+	Inputs bool         `cbor:"2,keyasint,omitempty"`
+}
+
+// Bounded implements protocol.Question.
+func (Reclaim) Bounded() bool { return true }
+
+// Space makes room in the stores of this node and of others. It removes only what nothing keeps, or what
+// another node has confirmed. It is safe for concurrent use.
+type Space struct {
+	cluster *cluster.Cluster
+	store   *storage.Store
+	log     *slog.Logger
+	evict   func(context.Context) bool // see NewServer
+}
+
+// Reclaim makes nodes evict their caches and their garbage. It is best effort.
+func (s *Space) Reclaim(ctx context.Context, nodes ...peer.ID) {
+	fanout.Each(len(nodes), nodes, func(_ int, id peer.ID) { s.reclaim(ctx, id, Reclaim{}) })
+}
+
+// ReclaimAll is like Reclaim for all live nodes, when no write waits for the space. It leaves out earlier
+// releases, whose collections may remove the result of a task that has just ended.
+func (s *Space) ReclaimAll(ctx context.Context) {
+	isEarlier := func(id peer.ID) bool {
+		return id != s.cluster.ID() && !s.cluster.Wire.Has(id, protocol.FeatureSpace)
+	}
+	s.Reclaim(ctx, slices.DeleteFunc(slices.Clone(s.cluster.Alive()), isEarlier)...)
+}
+
+// ReclaimFor is like Reclaim, and also makes the nodes shed the copies of a job. They take turns, because
+// two that shed at once would both keep what they share.
+func (s *Space) ReclaimFor(ctx context.Context, q Reclaim, nodes ...peer.ID) {
+	for _, id := range nodes {
+		s.reclaim(ctx, id, q)
+	}
+}
+
+func (s *Space) reclaim(ctx context.Context, id peer.ID, q Reclaim) {
+	wait := waitFor(s.cluster, id, inventoryWait)
+	if q.Job.Defined() { // the job fails if it does not wait long enough
+		wait = rpc.HoldWait
+	}
+	if _, err := rpc.Ask(ctx, s.cluster.Wire, id, ReclaimCall, &q, wait); err != nil {
+		s.log.Debug("failed to reclaim space", "node", id, "error", err)
+	}
+}
+
+// RoomForCopies returns how many bytes of background copies the storing nodes can take in all.
+func (s *Space) RoomForCopies(ctx context.Context) (room int64) {
+	for _, space := range s.cluster.Space(ctx) {
+		room += space.Free - space.Reserve
+	}
+	return room
+}
+
+// classOf returns the class of a request. Earlier releases only say whether it is in the background.
+func classOf(q *protocol.Hold) protocol.SpaceClass {
+	if q.Class == protocol.SpaceWrite && q.Background {
+		return protocol.SpaceCopy
+	}
+	return q.Class
+}
+
+// jobsOf returns the jobs, or other owners, for which a request asks for copies.
+func jobsOf(q *protocol.Hold) []protocol.CID {
+	owners := []protocol.CID{q.Job, q.For}
+	for _, l := range q.Leases {
+		owners = append(owners, l.Owner)
+	}
+	return owners
+}
+
+// WithRoom calls write, and if that finds no room, calls it again after evicting caches. The blocks of a
+// write that fails must be unprotected when it returns, so that the eviction rolls it back.
+func (s *Space) WithRoom(ctx context.Context, write func() error) error {
+	_, before := s.store.Stats()
+	err := write()
+	if !errors.Is(err, storage.ErrFull) || !s.evict(ctx) {
+		return err
+	}
+	if _, after := s.store.Stats(); after >= before { // only the write's own blocks were removed
+		return err
+	}
+	err = write()
+	if errors.Is(err, storage.ErrFull) {
+		s.evict(ctx)
+	}
+	return err
+}
+
+// fetch stores the copies of a request if their class has room. They are protected until release.
+func (s *Server) fetch(ctx context.Context, q *protocol.Hold) (release func(), err error) {
+	if q.Class == protocol.SpaceStandby && slices.ContainsFunc(jobsOf(q), s.service.Shedder.hasShed) {
+		return nil, errShed
+	}
+	err = s.service.Space.WithRoom(ctx, func() error {
+		release, err = s.fetchOnce(ctx, q)
+		return err
+	})
+	return release, err
+}
+
+func (s *Server) fetchOnce(ctx context.Context, q *protocol.Hold) (release func(), err error) {
+	ctx = storage.WithClass(ctx, classOf(q))
+	release = s.service.store.Guard(q.Roots) // a slow copy outlasts several collections
+	err = s.service.StoreInline(ctx, q.Sent)
+	if err == nil {
+		err = s.service.fetchCopies(ctx, q.Roots, q.Blocks, s.service.cluster.Others(q.Sources), q.Background)
+	}
+	if err != nil {
+		release()
+		return nil, err
+	}
+	return release, nil
+}
+
+// fetchCopies stores DAGs and single blocks in the class of ctx. It fetches the roots first, which tell
+// whether the rest fits.
+func (s *Service) fetchCopies(ctx context.Context, roots, blocks []protocol.CID, sources []peer.ID, background bool) error {
+	if err := s.exchange.FetchCopies(ctx, nil, roots, sources, background); err != nil {
+		return err
+	}
+	if err := s.store.AdmitsCopies(ctx, roots); err != nil {
+		return err
+	}
+	return s.exchange.FetchCopies(ctx, roots, blocks, sources, background)
+}
+
+// FetchCopy is like FetchDAG for a copy of some class. It checks for room before it fetches more than the
+// root.
+func (s *Service) FetchCopy(ctx context.Context, class protocol.SpaceClass, root protocol.CID, preferred ...peer.ID) error {
+	defer s.Reads.begin(root)()
+	ctx = storage.WithClass(ctx, class)
+	if err := s.FetchBlocks(ctx, []protocol.CID{root}, preferred...); err != nil {
+		return err
+	}
+	if err := s.store.AdmitsCopies(ctx, []protocol.CID{root}); err != nil {
+		return err
+	}
+	return s.FetchDAG(ctx, root, preferred...)
+}

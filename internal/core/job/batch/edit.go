@@ -1,0 +1,298 @@
+package batch
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/base/merge"
+	"github.com/meshnode/meshnode/internal/core/data/bundlefile"
+	"github.com/meshnode/meshnode/internal/core/data/fileset"
+	"github.com/meshnode/meshnode/internal/core/data/replica"
+	"github.com/meshnode/meshnode/internal/core/data/unixfs"
+	"github.com/meshnode/meshnode/internal/core/job/submit"
+	"github.com/meshnode/meshnode/internal/core/task/shellcmd"
+	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/storage"
+)
+
+// edit applies the changes of a retry to a job's commands.
+//
+// The tasks of a job read ranges of one file. The retry's file links that one, followed by the new
+// versions of files and by the changed commands, so nothing that is unchanged is copied.
+type edit struct {
+	job     *job
+	put     storage.Putter
+	timeout time.Duration
+	last    *shellcmd.Command       // the one that apply has last changed
+	files   map[string]*replacement // by the name that the commands use
+	folders []string                // those that are replaced as a whole, without the ones below them
+	set     protocol.CID            // the job's file set with those replaced, if it has one
+
+	// These have the new versions, by their names in the task's directory. The user has named the first, and the others
+	// have changed in the folders.
+	named, inFolders merge.Listing
+	workDir          string // that of the commands
+}
+
+// replacement is the new version of a file.
+type replacement struct {
+	unixfs.Part
+	exec   bool
+	offset int64 // in the retry's file
+	used   bool
+	// unchanged means that it only comes along with a directory, and that the job already has its content.
+	unchanged bool
+}
+
+// newEdit stores the new versions of files.
+func (s *Service) newEdit(ctx context.Context, hold *storage.Hold, j *job, spec api.RetrySpec) (*edit, error) {
+	e := &edit{job: j, put: hold, timeout: spec.Timeout, files: map[string]*replacement{}}
+	files := slices.Clone(spec.Files)
+	if spec.Script == nil && len(files) == 0 && len(spec.Folders) == 0 {
+		return e, nil
+	}
+	first, err := j.input(ctx, 0)
+	if err != nil {
+		return nil, err
+	}
+	shared, err := j.sharedFiles(ctx, first.command)
+	if err != nil {
+		return nil, err
+	}
+	scriptName := ""
+	if spec.Script != nil {
+		script := api.Replacement{Name: j.scriptName(first.command, shared, path.Clean(spec.Script.Name)), Path: spec.Script.Path}
+		if len(spec.Folders) > 0 { // one of them may have the old script
+			files = slices.DeleteFunc(files, func(f api.Replacement) bool { return f.Name == script.Name })
+		}
+		files = append(files, script)
+		scriptName = script.Name
+	}
+	for _, f := range files {
+		name := path.Clean(f.Name)
+		if e.files[name] != nil {
+			return nil, fmt.Errorf("%w: %q is replaced twice", api.ErrInput, name)
+		}
+		stored, err := submit.StoreFile(ctx, s.Submitter.Content, hold, name, f.Path)
+		if err != nil {
+			return nil, err
+		}
+		content, err := storage.NewFile(ctx, s.Store, stored.CID)
+		if err != nil {
+			return nil, err
+		}
+		e.files[name] = &replacement{Part: unixfs.Part{CID: stored.CID, Size: content.Size()}, exec: stored.Exec}
+	}
+	sent := maps.Clone(shared)
+	if err := e.replaceFolders(first.command, shared, spec); err != nil {
+		return nil, err
+	}
+	e.listChanges(first.command, sent, path.Clean(scriptName))
+	return e, e.replaceInSet(ctx, shared)
+}
+
+// sharedFiles returns the entries of the job's file set by their paths from the working directory of c.
+func (j *job) sharedFiles(ctx context.Context, c *shellcmd.Command) (map[string]fileset.Entry, error) {
+	files := j.stage.Steps[0].Files
+	at := slices.IndexFunc(files, func(f protocol.File) bool { return f.Name == protocol.FileSetName })
+	if at < 0 {
+		return nil, nil
+	}
+	entries, err := fileset.List(ctx, j.get, files[at].CID)
+	byPath := map[string]fileset.Entry{}
+	for _, entry := range entries {
+		name, _ := filepath.Rel(c.WorkDir(), path.Join(c.SetDir(), entry.Name)) // both are relative
+		byPath[name] = entry
+	}
+	return byPath, replica.NotFound(files[at].CID, err)
+}
+
+// replaceInSet stores a file set with the given entries, of which some may be replaced.
+func (e *edit) replaceInSet(ctx context.Context, shared map[string]fileset.Entry) (err error) {
+	set := fileset.Builder{Put: e.put}
+	for name, entry := range shared {
+		if r := e.files[name]; r != nil && entry.IsRegular() {
+			r.describe(&entry.File)
+			entry.Content, r.used = r.CID, true
+		}
+		if err := set.Link(entry.File, entry.Content); err != nil {
+			return err
+		}
+	}
+	if shared != nil {
+		e.set, err = set.Finish(ctx)
+	}
+	return err
+}
+
+// scriptName returns the file that a fixed script replaces: the one with its name, or else the
+// script that was submitted, or else the only file with its extension that all commands share.
+func (j *job) scriptName(c *shellcmd.Command, shared map[string]fileset.Entry, name string) string {
+	var all []string
+	for _, f := range j.stage.Steps[0].Files {
+		all = append(all, f.Name)
+	}
+	if _, exists := shared[name]; exists || slices.Contains(all, name) ||
+		slices.ContainsFunc(c.Files, func(f shellcmd.File) bool { return f.Name == path.Join(c.Dir, name) }) {
+		return name
+	}
+	similar := slices.DeleteFunc(slices.AppendSeq(all, maps.Keys(shared)), func(other string) bool {
+		return path.Ext(other) != path.Ext(name) || strings.Contains(other, "/") || shared[other].Folder
+	})
+	if c.Script == "" && len(similar) == 1 {
+		return similar[0]
+	}
+	return cmp.Or(c.Script, name)
+}
+
+// replaced returns the names of the replaced files, or of the directories that were replaced with them.
+func (e *edit) replaced() []string {
+	names := append([]string{}, e.folders...)
+	for name := range e.files {
+		if !isBelowAny(name, e.folders) {
+			names = append(names, name)
+		}
+	}
+	slices.Sort(names)
+	return names
+}
+
+// program returns the job's program with its files replaced.
+func (e *edit) program() protocol.Program {
+	p := e.job.stage.Steps[0]
+	p.Files = slices.Clone(p.Files)
+	for i, f := range p.Files {
+		if f.Name == protocol.FileSetName {
+			p.Files[i].CID = cmp.Or(e.set, f.CID)
+		} else if r := e.files[f.Name]; r != nil {
+			p.Files[i].CID = r.CID
+			p.Files[i].Exec = f.Exec || r.exec
+		}
+	}
+	return p
+}
+
+// inputs returns the retry's file, and the pieces of it that each of the tasks reads.
+func (e *edit) inputs(ctx context.Context, tasks []int) (protocol.CID, [][]storage.Piece, error) {
+	first, err := e.job.input(ctx, tasks[0])
+	if err != nil {
+		return "", nil, err
+	}
+	parts := []unixfs.Part{{CID: first.ranges[0].File, Size: first.ranges[0].Size}}
+	end := parts[0].Size
+	names := slices.Sorted(maps.Keys(e.files))
+	for _, name := range names {
+		r := e.files[name]
+		r.used = r.used || slices.ContainsFunc(e.job.stage.Steps[0].Files, func(f protocol.File) bool { return f.Name == name })
+		parts, r.offset, end = append(parts, r.Part), end, end+r.Size
+	}
+	var headers []byte
+	splits := make([][]storage.Piece, len(tasks))
+	for i, index := range tasks {
+		in, err := e.job.input(ctx, index)
+		if err != nil {
+			return "", nil, err
+		}
+		if in.ranges[0].File != parts[0].CID {
+			return "", nil, fmt.Errorf("%w: the job's commands are not stored in one file", api.ErrInput)
+		}
+		if len(e.files) == 0 && e.timeout == 0 {
+			splits[i] = appendRange(nil, in.ranges, 0, protocol.MaxBytes)
+			continue
+		}
+		body, start := e.apply(in), len(headers)
+		if headers = shellcmd.Append(headers, in.command); len(headers) > shellcmd.MaxHeads {
+			return "", nil, fmt.Errorf("%w: the commands list too many files; put the files into an archive", api.ErrInput)
+		}
+		splits[i] = append([]storage.Piece{{Offset: end + int64(start), Length: int64(len(headers) - start)}}, body...)
+	}
+	for _, name := range names {
+		if !e.files[name].used {
+			return "", nil, fmt.Errorf("%w: no file %q was sent with the failed commands; name the file as they do", api.ErrInput, name)
+		}
+	}
+	if len(headers) > 0 {
+		root, size, err := storage.Write(ctx, e.put, bytes.NewReader(headers))
+		if err != nil {
+			return "", nil, err
+		}
+		parts = append(parts, unixfs.Part{CID: root, Size: size})
+	}
+	file, err := bundlefile.Join(ctx, e.put, parts)
+	return file.CID, splits, err
+}
+
+// apply changes a task's command, and returns the pieces that follow it.
+func (e *edit) apply(in *input) (body []storage.Piece) {
+	c := in.command
+	c.Timeout = cmp.Or(e.timeout, c.Timeout)
+	e.last = c
+	byPath := map[string]*replacement{}
+	for name, r := range e.files {
+		byPath[path.Join(c.Dir, name)] = r
+	}
+	for i := range c.Shared {
+		if r := e.files[c.Shared[i].Name]; r != nil {
+			r.describe(&c.Shared[i])
+		}
+	}
+	offset := in.header
+	for i, f := range c.Files {
+		if r := byPath[f.Name]; r != nil && !f.Folder {
+			r.describe(&c.Files[i])
+			r.used, body = true, appendPiece(body, storage.Piece{Offset: r.offset, Length: r.Size})
+		} else {
+			body = appendRange(body, in.ranges, offset, f.Size)
+		}
+		offset += f.Size
+	}
+	return appendRange(body, in.ranges, offset, c.Input)
+}
+
+// describe updates the description of a file that r replaces. A file stays executable, and counts
+// as modified now, so that tools do not prefer what they derived from the old version.
+func (r *replacement) describe(f *shellcmd.File) {
+	f.Size = r.Size
+	f.Exec = f.Exec || r.exec
+	if f.Attrs == nil {
+		return
+	}
+	if !r.unchanged {
+		f.Attrs.Seconds = time.Now().Unix()
+	}
+	if f.Exec {
+		f.Attrs.Perm |= 0o100
+	}
+}
+
+// appendRange appends the pieces that hold up to n bytes of the concatenated ranges, from offset.
+func appendRange(pieces []storage.Piece, ranges []protocol.Range, offset, n int64) []storage.Piece {
+	for _, r := range ranges {
+		if length := min(r.Length-offset, n); length > 0 {
+			pieces, n = appendPiece(pieces, storage.Piece{Offset: r.Offset + offset, Length: length}), n-length
+		}
+		offset = max(0, offset-r.Length)
+	}
+	return pieces
+}
+
+// appendPiece appends a piece, or extends the last one, because a task may read only a few.
+func appendPiece(pieces []storage.Piece, p storage.Piece) []storage.Piece {
+	switch last := len(pieces) - 1; {
+	case p.Length == 0:
+	case last >= 0 && pieces[last].Offset+pieces[last].Length == p.Offset:
+		pieces[last].Length += p.Length
+	default:
+		pieces = append(pieces, p)
+	}
+	return pieces
+}

@@ -1,0 +1,238 @@
+package checkpoint
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"maps"
+	"path"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/meshnode/meshnode/internal/core/data/dag"
+	"github.com/meshnode/meshnode/internal/core/data/fileset"
+	"github.com/meshnode/meshnode/internal/core/task/shellcmd"
+	"github.com/meshnode/meshnode/protocol"
+)
+
+// maxList bounds a list of names in a checkpoint, which is read into memory.
+const maxList = 64 << 20
+
+// contents describes the file set of a checkpoint, or of one rank's part. The zero value is no checkpoint.
+//
+// Outside of runDir, the set is the first rank's directory. A node of an earlier release can thus restore it.
+type contents struct {
+	lists
+	common tree // includes the first rank's outputs, and stdoutName
+	// own has each writer's version of the paths on which ranks differ, by rank. It is stored in ranksDir/RANK.
+	own    map[int]tree
+	shared bool // a rank other than the first has written, in any run; ranksDir then exists
+
+	// Only readContents sets these.
+	entries  []fileset.Entry // the whole set without previousDir
+	previous []fileset.Entry // the entries of the checkpoint before it, which are stored in previousDir
+}
+
+// lists holds the small files in runDir.
+type lists struct {
+	doubts  []string
+	removed []string
+	omitted []string // as the user knows them
+	ownDir  string
+}
+
+func (l lists) store(ctx context.Context, set *fileset.Builder) error {
+	doubts := slices.Compact(slices.Sorted(slices.Values(l.doubts)))
+	texts := map[string]string{
+		doubtsName:  strings.ToValidUTF8(strings.Join(doubts[:min(len(doubts), maxDoubts)], "\x00"), "?"),
+		removedName: strings.Join(l.removed, "\x00"),
+	}
+	if omitted := slices.Compact(slices.Sorted(slices.Values(l.omitted))); len(omitted) > 0 {
+		texts[omittedName] = strings.Join(omitted[:min(len(omitted), maxOmitted+1)], "\x00")
+	}
+	if l.ownDir != "" {
+		texts[ownDirName] = l.ownDir
+	}
+	for name, text := range texts {
+		if _, err := set.Add(ctx, shellcmd.File{Name: name, Size: int64(len(text))}, strings.NewReader(text)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// read sets the list that an entry holds.
+func (l *lists) read(ctx context.Context, get dag.Getter, e fileset.Entry) error {
+	if e.Size > maxList {
+		return fmt.Errorf("%s is too long", e.Name)
+	}
+	var text strings.Builder
+	err := e.Extract(ctx, get, func(shellcmd.File) (io.WriteCloser, error) { return keepOpen{&text}, nil })
+	items := strings.FieldsFunc(text.String(), func(r rune) bool { return r == 0 })
+	switch e.Name {
+	case doubtsName:
+		l.doubts = items
+	case removedName:
+		l.removed = items
+	case omittedName:
+		l.omitted = items
+	case ownDirName:
+		l.ownDir = text.String()
+	}
+	return err
+}
+
+// warnings returns those of a run that resumes.
+func (l lists) warnings() (texts []string) {
+	if len(l.omitted) > 0 {
+		texts = append(texts, omittedWarning(l.omitted))
+	}
+	if len(l.doubts) > 0 {
+		texts = append(texts, "the script resumed from a checkpoint that it wrote while these outputs were changing, "+
+			"so check them for missing or repeated parts: "+strings.Join(l.doubts, ", "))
+	}
+	return texts
+}
+
+// removedFor returns the removed inputs that concern a rank. Those outside the checkpoint are the first rank's.
+func (l lists) removedFor(rank int) []string {
+	return slices.DeleteFunc(slices.Clone(l.removed), func(name string) bool {
+		return rank > 0 && !shellcmd.InCheckpoint(name, l.ownDir)
+	})
+}
+
+func readContents(ctx context.Context, get dag.Getter, root protocol.CID) (contents, error) {
+	c := contents{common: tree{}, own: map[int]tree{}}
+	entries, err := fileset.List(ctx, get, root)
+	if err != nil {
+		return c, err
+	}
+	for _, e := range entries {
+		if name, isPrevious := strings.CutPrefix(e.Name, previousDir+"/"); isPrevious {
+			e.Name = name
+			c.previous = append(c.previous, e)
+		} else if e.Name != previousDir {
+			c.entries = append(c.entries, e)
+		}
+	}
+
+	for _, e := range c.entries {
+		_, inRunDir := shellcmd.Below(e.Name, runDir)
+		rest, inRanksDir := shellcmd.Below(e.Name, ranksDir)
+		switch {
+		case !inRunDir || e.Name == stdoutName:
+			c.common[e.Name] = e
+		case inRanksDir:
+			c.shared = true
+			number, name, _ := strings.Cut(rest, "/")
+			if rank, err := strconv.Atoi(number); err == nil && name != "" {
+				e.Name = name
+				c.addOwn(rank, e)
+			}
+		default:
+			if err := c.read(ctx, get, e); err != nil {
+				return c, err
+			}
+		}
+	}
+	for _, own := range c.own { // these directories only lead to a rank's versions
+		maps.DeleteFunc(own, func(name string, e fileset.Entry) bool { return e.Folder && c.common[name].Folder })
+	}
+	return c, nil
+}
+
+func (c contents) addOwn(rank int, e fileset.Entry) {
+	if c.own[rank] == nil {
+		c.own[rank] = tree{}
+	}
+	c.own[rank][e.Name] = e
+}
+
+// isContested reports whether ranks have their own versions of a path.
+func (c contents) isContested(name string) bool {
+	for _, own := range c.own {
+		if _, has := own[name]; has {
+			return true
+		}
+	}
+	return false
+}
+
+// hasState reports whether there is more than outputs.
+func (c contents) hasState() bool {
+	state := c.common.state(c.ownDir)
+	delete(state, shellcmd.CheckpointDir)
+	return len(state) > 0
+}
+
+// view returns the files that a rank gets.
+func (c contents) view(rank int) tree {
+	files := tree{}
+	maps.Copy(files, c.common)
+	maps.Copy(files, c.own[rank])
+	maps.DeleteFunc(files, func(name string, _ fileset.Entry) bool { return files.isBelowFile(name) })
+	if rank > 0 {
+		return files.state(c.ownDir)
+	}
+	return files
+}
+
+// store stores the file set. It includes the entries of the previous checkpoint, unless they are too many.
+func (c contents) store(ctx context.Context, put dag.Putter, previous []fileset.Entry) (protocol.CID, error) {
+	entries := c.common.sorted()
+	if c.shared {
+		entries = append(entries, fileset.Entry{File: shellcmd.File{Name: ranksDir, Folder: true}})
+	}
+	for rank, own := range c.own {
+		entries = append(entries, under(path.Join(ranksDir, strconv.Itoa(rank)), own.sorted())...)
+	}
+	if max(len(entries), len(previous)) <= maxWithPrevious {
+		entries = append(entries, under(previousDir, previous)...)
+	}
+
+	set := &fileset.Builder{Put: put}
+	if err := c.lists.store(ctx, set); err != nil {
+		return "", err
+	}
+	return finishWith(ctx, set, entries)
+}
+
+// maxWithPrevious is the number of entries up to which two checkpoints share a file set. It leaves room for the
+// directories that they imply.
+const maxWithPrevious = 40_000
+
+func finishWith(ctx context.Context, set *fileset.Builder, entries []fileset.Entry) (protocol.CID, error) {
+	for _, e := range entries {
+		if err := set.Link(e.File, e.Content); err != nil {
+			return "", err
+		}
+	}
+	return set.Finish(ctx)
+}
+
+// Previous returns the checkpoint before a local one, or the zero CID if none is kept.
+func (s *Service) Previous(ctx context.Context, root protocol.CID, put dag.Putter) (protocol.CID, error) {
+	c, err := readContents(ctx, s.cfg.Store, root)
+	if err != nil || len(c.previous) == 0 {
+		return "", err
+	}
+	return finishWith(ctx, &fileset.Builder{Put: put}, c.previous)
+}
+
+// Files lists a local checkpoint without its outputs. A rank's differing versions are in its shellcmd.RankDir.
+func (s *Service) Files(ctx context.Context, root protocol.CID) ([]fileset.Entry, error) {
+	c, err := readContents(ctx, s.cfg.Store, root)
+	if err != nil {
+		return nil, err
+	}
+	entries := c.common.state(c.ownDir).sorted()
+	for _, rank := range slices.Sorted(maps.Keys(c.own)) {
+		differing := slices.DeleteFunc(c.own[rank].sorted(), func(e fileset.Entry) bool {
+			common, exists := c.common[e.Name]
+			return exists && sameContent(e, common)
+		})
+		entries = append(entries, under(shellcmd.RankDir(rank), differing)...)
+	}
+	return entries, nil
+}

@@ -1,0 +1,134 @@
+package checkpoint
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+
+	"github.com/meshnode/meshnode/internal/core/data/fileset"
+	"github.com/meshnode/meshnode/internal/core/task"
+	"github.com/meshnode/meshnode/internal/core/task/shellcmd"
+	"github.com/meshnode/meshnode/internal/core/task/workspace"
+	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/storage"
+)
+
+// Restore implements task.Checkpoints.
+func (s *Service) Restore(ctx context.Context, w task.Work, to *workspace.Source, note func(string)) (task.Checkpointer, error) {
+	v, err := s.restoreNewest(ctx, w, to, note)
+	switch {
+	case err != nil:
+		return nil, err
+	case w.Manifest.Ranks.Nodes > 1:
+		return newPart(v, 0), nil
+	}
+	v.deliver = v.publish
+	return v, nil
+}
+
+func (s *Service) restoreNewest(ctx context.Context, w task.Work, to *workspace.Source, note func(string)) (*saver, error) {
+	all, err := s.find(ctx, w.Manifest, &findRequest{w.Job, w.Task})
+	if err != nil {
+		return nil, err
+	}
+	v := &saver{Service: s, note: note, spool: &spool{dir: s.cfg.Scratch}}
+	v.publisher = publisher{service: s, work: w}
+	if len(all) > 0 {
+		v.publisher.version = all[0].Version
+	}
+	found := all.resumable()
+	if len(found) == 0 {
+		return v, nil
+	}
+	r, release, err := s.fetchNewest(ctx, found)
+	if errors.Is(err, storage.ErrFull) {
+		return nil, err
+	} else if err != nil {
+		return nil, &task.Failed{Kind: protocol.FailInput, Lost: found[0].Root, Text: err.Error()}
+	}
+	v.publisher.resume(r, release)
+	if err := v.extract(ctx, r.Root, 0, to); err != nil {
+		v.Close()
+		return nil, fmt.Errorf("restoring %s: %w", r.name(), err)
+	}
+	if r != found[0] {
+		note("no live node has " + found[0].name())
+	}
+	note("resuming from " + r.name())
+	for _, warning := range v.base.warnings() {
+		to.Warnings = append(to.Warnings, warning)
+		note("warning: " + warning)
+	}
+	return v, nil
+}
+
+// Has reports whether a task has a checkpoint.
+func (s *Service) Has(ctx context.Context, job protocol.CID, m *protocol.Manifest, k protocol.Key) (bool, error) {
+	found, err := s.find(ctx, m, &findRequest{job, k})
+	return len(found.resumable()) > 0, err
+}
+
+// Fetch copies a task's newest reachable checkpoint to this node, and protects it from garbage
+// collection until release is called. It returns the zero CID if the task has no checkpoint.
+func (s *Service) Fetch(ctx context.Context, job protocol.CID, m *protocol.Manifest, k protocol.Key) (root protocol.CID, release func(), err error) {
+	found, err := s.find(ctx, m, &findRequest{job, k})
+	found = found.resumable()
+	if err != nil || len(found) == 0 {
+		return "", func() {}, err
+	}
+	r, release, err := s.fetchNewest(ctx, found)
+	return r.Root, release, err
+}
+
+// fetchNewest fetches the first of the records whose content is reachable, and guards that content.
+func (s *Service) fetchNewest(ctx context.Context, found history) (_ record, release func(), err error) {
+	for _, r := range found {
+		release = s.cfg.Store.Guard([]protocol.CID{r.Root})
+		if err = s.cfg.Replicas.FetchDAG(ctx, r.Root); err == nil {
+			return r, release, nil
+		}
+		release()
+		if errors.Is(err, storage.ErrFull) {
+			return record{}, nil, fmt.Errorf("fetching %s: %w", r.name(), err)
+		}
+	}
+	return record{}, nil, fmt.Errorf("no live node has %s: %w", found[0].name(), err)
+}
+
+// extract adds a rank's files of a local checkpoint to a source, and makes the rest the state of v.
+func (v *saver) extract(ctx context.Context, root protocol.CID, rank int, to *workspace.Source) (err error) {
+	v.versions = versions{}
+	create := shellcmd.CreateFunc(func(f shellcmd.File) (io.WriteCloser, error) {
+		if f.Name == stdoutName {
+			return keepOpen{v.spool}, nil
+		}
+		w, err := to.Create(f)
+		if err != nil {
+			return nil, err
+		}
+		w = v.versions.restore(f, w)
+		if shellcmd.InCheckpoint(f.Name, v.base.ownDir) && f.Name != shellcmd.CheckpointDir {
+			v.saved = append(v.saved, entry{File: f, version: v.versions[f.Name]})
+		}
+		return w, nil
+	})
+	if archive, notFile := storage.NewFile(ctx, v.cfg.Store, root); notFile == nil {
+		v.base.doubts = []string{"all of them, which an earlier release did not save"}
+		err = fileset.ReadTar(archive, func(e fileset.Entry, content io.Reader) error { return create.Copy(e.File, content) })
+	} else if v.base, err = readContents(ctx, v.cfg.Store, root); err == nil {
+		err = v.base.view(rank).extract(ctx, v.cfg.Store, create)
+	}
+
+	v.saved.sort()
+	v.seen = v.saved
+	to.Removed = v.base.removedFor(rank)
+	v.restored = v.spool.size()
+	v.root = root
+	return cmp.Or(err, v.spool.failure())
+}
+
+type keepOpen struct{ io.Writer }
+
+func (keepOpen) Close() error { return nil }

@@ -1,0 +1,390 @@
+package checkpoint
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/meshnode/meshnode/internal/base/lifetime"
+	"github.com/meshnode/meshnode/internal/core/task/program"
+	"github.com/meshnode/meshnode/internal/core/task/shellcmd"
+	"github.com/meshnode/meshnode/internal/core/task/workspace"
+	"github.com/meshnode/meshnode/protocol"
+)
+
+const (
+	// A worker looks for a new checkpoint every minPoll, because the sooner it finds one, the less the
+	// outputs have changed since. If looking takes t, it waits pollFactor*t, up to maxPoll.
+	minPoll, maxPoll = 10 * time.Millisecond, 250 * time.Millisecond
+	pollFactor       = 20
+	// confirmAfter is how long a script must survive a snapshot before the snapshot counts. Killing a
+	// script closes its files, which makes a half-written one look complete.
+	confirmAfter = 400 * time.Millisecond
+	// preferExact is how long a checkpoint whose outputs match it is preferred to newer ones whose outputs
+	// may be ahead of them.
+	preferExact = 10 * time.Second
+	// closeWait is how long a save waits for an output to be closed. One that stays open longer is a log.
+	closeWait = 3 * time.Second
+	// warnAfter is how long saving must fail before the task's log says so.
+	warnAfter = 30 * time.Second
+	// maxDoubts bounds the outputs that a warning names.
+	maxDoubts = 8
+)
+
+// saver saves the checkpoints of one run of a script. It implements task.Checkpointer.
+//
+// A checkpoint passes three stages, and the script may meanwhile write the next: it is captured, then
+// stored as a snapshot, and finally committed.
+type saver struct {
+	*Service
+	publisher publisher
+	// deliver takes the file set of a commit. Unless the script has other ranks, it publishes that.
+	deliver func(context.Context, protocol.CID) error
+	isPart  bool // an empty checkpoint is saved too, because it is only one rank's part
+
+	note      func(string)
+	noteFirst sync.Once
+	spool     *spool
+	dir       *scriptDir // nil until Watch has opened it
+
+	// These come from the restored checkpoint.
+	root     protocol.CID
+	base     contents
+	versions versions
+	restored int64 // the bytes of standard output
+
+	seen    listing // the checkpoint as it was last observed, or else restored
+	changes uint64  // how often seen has changed
+
+	pending *capture
+	staged  *snapshot
+	pace    pace
+	opened  map[string]time.Time // when each output was first found open
+	// unsaved is since when the checkpoint has been found to differ from the committed one, or zero.
+	unsaved time.Time
+
+	// These describe the newest committed checkpoint.
+	saved  listing
+	stored storedFiles
+	exact  time.Time // when it was committed, unless its outputs may be ahead
+}
+
+// Write implements task.Checkpointer.
+func (v *saver) Write(p []byte) (int, error) { return v.spool.Write(p) }
+
+// Restored implements task.Checkpointer.
+func (v *saver) Restored() *io.SectionReader { return v.spool.first(v.restored) }
+
+// Root implements task.Checkpointer.
+func (v *saver) Root() protocol.CID { return v.root }
+
+// Close implements task.Checkpointer.
+func (v *saver) Close() {
+	v.unstage()
+	v.publisher.close()
+	v.spool.close()
+	if v.dir != nil {
+		v.dir.Close()
+	}
+}
+
+// Watch implements task.Checkpointer.
+func (v *saver) Watch(ctx context.Context, start workspace.ScriptStart) {
+	defer v.startDefending(ctx)()
+	v.watch(ctx, start, func(observed error) (bool, error) {
+		if observed != nil && !errors.Is(observed, errBusy) {
+			return false, nil
+		}
+		return v.advance(ctx)
+	})
+}
+
+func (v *saver) startDefending(ctx context.Context) (stop func()) {
+	return lifetime.Start(ctx, func(ctx context.Context) { v.publisher.defend(ctx, v.root.Defined()) })
+}
+
+// watch observes the checkpoint until ctx is done, and calls advance with the result of each observation.
+func (v *saver) watch(ctx context.Context, start workspace.ScriptStart, advance func(observed error) (committed bool, err error)) {
+	dir, err := openScriptDir(start, v.versions)
+	if err != nil {
+		v.note("warning: checkpoints cannot be saved: " + err.Error())
+		return
+	}
+	v.dir, v.opened = dir, map[string]time.Time{}
+
+	safe, warned := time.Now(), false
+	var failure error
+	for pause := minPoll; lifetime.Sleep(ctx, pause); {
+		began := time.Now()
+		err := v.observe(ctx, start.Flush)
+		pause = min(max(minPoll, pollFactor*time.Since(began)), maxPoll)
+		committed, failed := advance(err)
+		err = cmp.Or(failed, err)
+		failure = cmp.Or(err, failure)
+		nothingToSave := err == nil && v.pending == nil && v.staged == nil
+		if committed || nothingToSave || v.isResting() {
+			safe, failure = time.Now(), nil
+		}
+		atRisk := time.Since(safe) >= warnAfter || errors.Is(err, errTooLarge)
+		if atRisk && !warned && ctx.Err() == nil {
+			v.note("warning: the latest checkpoint is not safe yet: " + cmp.Or(failure, errBusy).Error())
+			warned = true
+		}
+	}
+}
+
+// isResting reports whether a checkpoint only waits because the last one was large.
+func (v *saver) isResting() bool { return v.stored != nil && v.pace.isResting(time.Now()) }
+
+// observe captures a new checkpoint, or checks whether the pending one has settled.
+func (v *saver) observe(ctx context.Context, flush program.Flush) error {
+	for _, c := range []*capture{v.pending, v.stagedCapture()} {
+		if c != nil && (c.settled.IsZero() || time.Since(c.settled) < confirmAfter) {
+			c.stdoutAfter = v.spool.size()
+		}
+	}
+	state, temporary, err := v.dir.state()
+	if err != nil {
+		return err
+	}
+	if !v.seen.sameState(state) {
+		v.changes++
+	}
+	v.seen = state
+
+	isSaved := v.saved.sameState(state)
+	if isSaved {
+		v.unsaved = time.Time{}
+	} else if v.unsaved.IsZero() {
+		v.unsaved = time.Now()
+	}
+	isPending := v.pending != nil && v.pending.state.sameState(state)
+	if isPending {
+		v.pending.state = state // for its stamps
+	}
+	switch c := v.pending; {
+	case isSaved:
+		v.saved, v.pending = state, nil
+	case len(state) == 0 && !v.isPart, v.staged != nil && v.staged.state.sameState(state):
+		v.pending = nil
+	case !isPending || v.hasClosed(c):
+		v.pending, err = v.capture(ctx, flush, state, temporary)
+	case c.settled.IsZero():
+		err = v.dir.settle(c)
+		c.stdout = v.spool.size()
+	}
+	return err
+}
+
+// capture notes the outputs and the standard output that belong to a checkpoint. They include all that the script had
+// printed before it wrote that checkpoint, unless stdoutLacks is set.
+func (v *saver) capture(ctx context.Context, flush program.Flush, state listing, temporary bool) (*capture, error) {
+	if v.dir.HasLogFiles { // other files must not wait, because the script may soon write more to them
+		if _, err := flush(ctx); err != nil {
+			return nil, err
+		}
+	}
+	c, err := v.dir.capture(state, temporary, v.stored)
+	if err != nil {
+		return nil, err
+	}
+
+	whole, err := flush(ctx)
+	if err != nil {
+		return nil, err
+	}
+	c.stdoutBefore = v.spool.size()
+	c.stdoutAhead = v.spool.wroteAfter(state.changed().Add(quietFile))
+	c.stdoutLacks = !whole
+	return c, nil
+}
+
+// flushed is the program.Flush of a script that has exited, whose output has all arrived.
+func flushed(context.Context) (whole bool, err error) { return true, nil }
+
+func (v *saver) stagedCapture() *capture {
+	if v.staged == nil {
+		return nil
+	}
+	return v.staged.capture
+}
+
+// awaited returns the outputs of a capture that are open, and may be only half written.
+func (v *saver) awaited(c *capture) (open []output) {
+	for _, o := range c.outputs {
+		if !o.open {
+			delete(v.opened, o.Name)
+			continue
+		}
+		if v.opened[o.Name].IsZero() {
+			v.opened[o.Name] = c.at
+		}
+		if time.Since(v.opened[o.Name]) < closeWait {
+			open = append(open, o)
+		}
+	}
+	return open
+}
+
+// hasClosed reports whether the script has closed an awaited output, which must then be captured again.
+func (v *saver) hasClosed(c *capture) bool {
+	return slices.ContainsFunc(v.awaited(c), func(o output) bool { return v.dir.examine(&o) != nil || !o.open })
+}
+
+// isWanted reports whether a capture is better than the committed checkpoint.
+func (v *saver) isWanted(c *capture) bool { return !c.isAhead() || time.Since(v.exact) >= preferExact }
+
+// advance stores the pending checkpoint or commits the stored one, if it is time for that.
+func (v *saver) advance(ctx context.Context) (committed bool, err error) {
+	began := time.Now()
+	switch s, c := v.staged, v.pending; {
+	case s != nil && time.Since(s.made) >= confirmAfter:
+		err = v.commit(ctx)
+		s.took += time.Since(began)
+		v.pace.charge(time.Now(), s.effort)
+		return err == nil, err
+	case s == nil && c != nil && v.mayStage(c, began):
+		return false, v.stage(ctx)
+	}
+	return false, nil
+}
+
+// mayStage reports whether it is time to store a capture.
+func (v *saver) mayStage(c *capture, now time.Time) bool {
+	hasParts := len(c.state) > 1 // a single file is always whole
+	isDue := !v.pace.isResting(now) || hasParts && v.pace.allowsFollowUp(now, v.unsaved)
+	if c.settled.IsZero() || !isDue {
+		return false
+	}
+	return v.isWanted(c) && len(v.awaited(c)) == 0
+}
+
+// stage turns the pending capture into a snapshot.
+func (v *saver) stage(ctx context.Context) error {
+	s, err := v.dir.snapshot(ctx, v.pending, v.cfg.Store.Hold(), v.stored)
+	s.took = time.Since(s.began)
+	if err != nil {
+		s.hold.Release()
+		v.pace.charge(time.Now(), s.effort)
+		if ctx.Err() == nil { // otherwise Finish tries again
+			v.pending = nil
+		}
+		return err
+	}
+	v.unstage()
+	v.staged = s
+	v.pending = nil
+	return nil
+}
+
+func (v *saver) unstage() {
+	if v.staged != nil {
+		v.staged.hold.Release()
+		v.staged = nil
+	}
+}
+
+// commit completes the staged snapshot, and delivers it.
+func (v *saver) commit(ctx context.Context) error {
+	s := v.staged
+	root, err := v.complete(ctx, *s)
+	if err == nil {
+		err = v.deliver(ctx, root)
+	}
+	if err != nil {
+		if ctx.Err() == nil { // otherwise Finish tries again
+			v.unstage()
+			v.stored = nil // its lease may be gone
+		}
+		return err
+	}
+	v.saved = s.state
+	v.stored = s.stored
+	v.exact = time.Now()
+	if s.isAhead() {
+		v.exact = time.Time{}
+	}
+	v.unstage()
+	return nil
+}
+
+// publish makes a local file set the task's newest checkpoint on enough nodes.
+func (v *saver) publish(ctx context.Context, root protocol.CID) error {
+	if err := v.publisher.publish(ctx, root); err != nil {
+		return err
+	}
+	if !v.root.Defined() {
+		v.noteFirst.Do(func() { v.note("saved the first checkpoint") })
+	}
+	return nil
+}
+
+// complete stores a snapshot's file set, with the standard output and the lists.
+func (v *saver) complete(ctx context.Context, s snapshot) (protocol.CID, error) {
+	doubts := slices.Concat(v.base.doubts, s.doubts()) // they last, because the outputs have kept any error
+	mayLack := s.stdoutLacks || v.spool.failure() != nil
+	wasChanging := s.stdoutAhead || s.stdoutBefore != max(s.stdout, s.stdoutAfter)
+	if mayLack || wasChanging {
+		doubts = append(doubts, "its standard output")
+	}
+	v.staged.read += s.stdout
+	if _, err := s.set.Add(ctx, shellcmd.File{Name: stdoutName, Size: s.stdout}, v.spool.first(s.stdout)); err != nil {
+		return "", err
+	}
+	omitted := slices.Concat(v.base.omitted, s.omitted) // what an earlier run wrote is still missing
+	if err := (lists{doubts, s.removed, omitted, v.dir.OwnDir}).store(ctx, &s.set); err != nil {
+		return "", err
+	}
+	return s.set.Finish(ctx)
+}
+
+// Withdraw implements task.Checkpointer.
+func (v *saver) Withdraw(ctx context.Context) {
+	if err := v.publisher.withdraw(ctx); err != nil { // the surviving run overtakes them anyway
+		v.cfg.Logger.Debug("failed to withdraw checkpoints", "job", v.publisher.work.Job, "error", err)
+	}
+}
+
+// Finish implements task.Checkpointer. A checkpoint counts if it was complete while the script was alive,
+// or if the script wrote it and was not killed.
+func (v *saver) Finish(ctx context.Context, terminated bool, exit workspace.ScriptExit) {
+	if v.dir != nil && !exit.Succeeded {
+		v.saveLast(ctx, terminated, exit)
+	}
+}
+
+// saveLast does the work of Finish, and reports whether the checkpoint that the script has left is saved.
+func (v *saver) saveLast(ctx context.Context, terminated bool, exit workspace.ScriptExit) bool {
+	exitedByItself := exit.Intact && exit.Since.IsZero()
+	if !terminated && !exitedByItself { // the staged checkpoint may have been closed by its writer's death
+		v.unstage()
+	}
+	// A handler can be too quick for its file's time to show that it came after the signal. Its checkpoint
+	// counts unless an earlier write may have been under way.
+	wasSaved := v.unsaved.IsZero() || v.unsaved.After(exit.Since.Add(-quietFile))
+	writtenByHandler := exit.Handled && wasSaved
+	var settled *capture
+	if c := v.pending; terminated && c != nil && !c.settled.IsZero() {
+		settled = c
+	}
+	err := v.observe(ctx, flushed)
+	if c := v.pending; c != nil {
+		c.stdout = max(c.stdout, c.stdoutBefore)
+		writtenByScript := exitedByItself || exit.Intact && c.state.changed().After(exit.Since)
+		settledInTime := c == settled
+		if writtenByScript || writtenByHandler || settledInTime && v.isWanted(c) {
+			err = v.stage(ctx)
+		}
+	}
+	if v.staged != nil {
+		err = cmp.Or(v.commit(ctx), err)
+	}
+	if err != nil && ctx.Err() == nil {
+		v.note("warning: the latest checkpoint is not safe: " + err.Error())
+	}
+	return err == nil && v.saved.sameState(v.seen)
+}

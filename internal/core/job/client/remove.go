@@ -1,0 +1,51 @@
+package client
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/core/net/cluster"
+	"github.com/meshnode/meshnode/internal/core/net/rpc"
+	"github.com/meshnode/meshnode/protocol"
+)
+
+// Remove deletes an ended job. It tells all live members, because any of them may hold its data.
+func (c *Client) Remove(ctx context.Context, job protocol.CID) (api.RemovedJob, error) {
+	s, err := c.State(ctx, job)
+	switch {
+	case err != nil:
+		return api.RemovedJob{}, err
+	case s.Submitter != c.cluster.ID() && !c.cluster.HasRole(c.cluster.ID(), protocol.RoleAdmin):
+		return api.RemovedJob{}, fmt.Errorf("%w: job %s belongs to node %s", api.ErrNotSubmitter, job, s.Submitter)
+	case !s.State.Ended():
+		return api.RemovedJob{}, fmt.Errorf("%w: job %s is %s, and only a job that has ended can be removed", api.ErrNotFinished, job, s.State)
+	case s.Voidable && c.cluster.CutOff():
+		return api.RemovedJob{}, fmt.Errorf("%w: job %s has failed here, but this node reaches no stationary one, where the job may "+
+			"still succeed; remove it once they have met", api.ErrNotFinished, job)
+	}
+	fact := protocol.Fact{Job: job, Kind: protocol.Removed, At: c.cluster.Clock.Local(), Text: "removed on node " + c.cluster.Name()}
+	signed, err := protocol.SignFact(fact, c.cluster.Key())
+	if err != nil {
+		return api.RemovedJob{}, err
+	}
+	to := slices.Concat(c.cluster.Alive(), c.cluster.Witnesses(s.Region, job), s.Stewards)
+	for worker := range maps.Keys(s.Workers) {
+		if c.cluster.RegionOf(worker) != c.cluster.Region() { // it may have been borrowed
+			to = append(to, worker)
+		}
+	}
+	to = slices.Compact(slices.Sorted(slices.Values(to)))
+	never := func(*protocol.CancelAnswer) bool { return false }
+	answers := cluster.AskAll(ctx, c.cluster, to, protocol.CancelCall, &protocol.Cancel{Job: job, Fact: signed}, rpc.CallWait, never)
+	c.lastFinal.Store(nil)
+	if !slices.ContainsFunc(answers, func(a *protocol.CancelAnswer) bool { return a.Known }) {
+		if err := ctx.Err(); err != nil {
+			return api.RemovedJob{}, err
+		}
+		return api.RemovedJob{}, fmt.Errorf("no node that has job %s confirmed its removal: update them if they run an older release, and try again", job)
+	}
+	return api.RemovedJob{Job: job, Name: s.Name, Unconfirmed: len(to) - len(answers) + len(c.offline())}, nil
+}

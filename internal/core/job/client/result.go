@@ -1,0 +1,125 @@
+package client
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/core/data/replica"
+	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/storage"
+)
+
+// finalFor is how long a final job's state is cached.
+const finalFor = 10 * time.Second
+
+// finalJob is the last job that was seen to be final. A waiter usually asks for the result next,
+// and that cannot change.
+type finalJob struct {
+	state protocol.JobState
+	seen  time.Time
+}
+
+func (c *Client) rememberIfFinal(s protocol.JobState) bool {
+	if s.State != protocol.StateFinal || s.Removal != nil || s.Voidable || s.Unwell > 0 {
+		return false
+	}
+	c.lastFinal.Store(&finalJob{s, time.Now()})
+	return true
+}
+
+// Finished returns the state of a job that has a result. It fails with api.ErrUnknownJob,
+// api.ErrNotFinished and api.ErrJobFailed, and for a service with api.ErrInput.
+func (c *Client) Finished(ctx context.Context, job protocol.CID) (protocol.JobState, error) {
+	if f := c.lastFinal.Load(); f != nil && f.state.Job == job && time.Since(f.seen) < finalFor {
+		return f.state, nil
+	}
+	s, err := c.State(ctx, job)
+	switch {
+	case err != nil:
+		return s, err
+	case s.Service != nil:
+		return s, errNoResult(job)
+	case s.State == protocol.StateFailed || s.State == protocol.StateCancelled:
+		return s, fmt.Errorf("%w: %s", api.ErrJobFailed, s.Error)
+	case !s.Root.Defined():
+		return s, fmt.Errorf("%w: it is %s, %d of %d tasks are done", api.ErrNotFinished, s.State, s.Done, s.Total)
+	}
+	return s, nil
+}
+
+// Result writes a job's result to w. Provisional reports that it does not have all its copies yet.
+func (c *Client) Result(ctx context.Context, job protocol.CID, w io.Writer) (provisional bool, err error) {
+	s, err := c.Finished(ctx, job)
+	if err != nil {
+		return false, err
+	}
+	file, err := c.replicas.Open(ctx, s.Root)
+	if err == nil {
+		_, err = file.WriteTo(w)
+	}
+	return s.State == protocol.StateProvisional, replica.NotFound(s.Root, err)
+}
+
+// PartsOf returns the files that a finished job's result concatenates, and a getter that reads them.
+func (c *Client) PartsOf(ctx context.Context, s protocol.JobState) ([]storage.Part, storage.Getter, error) {
+	get := c.replicas.Reader(ctx, s.Root)
+	parts, err := storage.Parts(ctx, get, s.Root, s.Parts)
+	return parts, get, replica.NotFound(s.Root, err)
+}
+
+// Parts returns the CIDs of the files that a job's result concatenates.
+func (c *Client) Parts(ctx context.Context, job protocol.CID) ([]protocol.CID, error) {
+	s, err := c.Finished(ctx, job)
+	if err != nil {
+		return nil, err
+	}
+	parts, _, err := c.PartsOf(ctx, s)
+	if err != nil {
+		return nil, err
+	}
+	out := make([]protocol.CID, len(parts))
+	for i, p := range parts {
+		out[i] = p.CID
+	}
+	return out, nil
+}
+
+// PartName returns the file name of a part of a result, as in Hadoop.
+func PartName(index int) string { return fmt.Sprintf("part-%05d", index) }
+
+// ResultParts writes the parts of a job's result to a new directory, which appears atomically.
+func (c *Client) ResultParts(ctx context.Context, job protocol.CID, dir string) (provisional bool, err error) {
+	s, err := c.Finished(ctx, job)
+	if err != nil {
+		return false, err
+	}
+	parts, get, err := c.PartsOf(ctx, s)
+	if err != nil {
+		return false, err
+	}
+	if _, err := os.Lstat(dir); err == nil {
+		return false, fmt.Errorf("%w: %s exists already", api.ErrInput, dir)
+	}
+	scratch, err := os.MkdirTemp(filepath.Dir(dir), ".meshnode-result-")
+	if err != nil {
+		return false, fmt.Errorf("writing the result: %w", err)
+	}
+	defer os.RemoveAll(scratch)
+	for i, p := range parts {
+		if err := storage.Export(ctx, get, p.CID, filepath.Join(scratch, PartName(i)), nil); err != nil {
+			return false, replica.NotFound(p.CID, err)
+		}
+	}
+	if err = os.Chmod(scratch, 0o755); err == nil {
+		err = os.Rename(scratch, dir)
+	}
+	if err != nil {
+		return false, fmt.Errorf("writing the result: %w", err)
+	}
+	return s.State == protocol.StateProvisional, nil
+}

@@ -1,0 +1,160 @@
+package client
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/core/job/jobname"
+	"github.com/meshnode/meshnode/internal/core/job/jobquery"
+	"github.com/meshnode/meshnode/internal/core/job/jobtest"
+	"github.com/meshnode/meshnode/internal/core/net/cluster/clustertest"
+	"github.com/meshnode/meshnode/protocol"
+)
+
+// countingLocal counts the states that a node reads for lists.
+type countingLocal struct {
+	fakeLocal
+	read *atomic.Int64
+}
+
+func (l countingLocal) List(ctx context.Context, q *protocol.JobList) ([]protocol.JobState, int) {
+	page, more := l.fakeLocal.List(ctx, q)
+	l.read.Add(int64(len(page)))
+	return page, more
+}
+
+func TestWorkDoesNotGrowWithEndedJobs(t *testing.T) {
+	const open, ended, nodes, limit = 3, 30_000, 2, 20
+	jobs := slices.Concat(numbered(open, open+ended, 1, protocol.StateFinal, ""), numbered(0, open, 1, protocol.StateRunning, ""))
+	for i := range jobs {
+		jobs[i].Name = "train.sh"
+	}
+	jobs[ended-1].Name = "oldest-ended"
+	jobs[ended].Name = "still-open"
+	id := jobs[ended-2].Job.String()
+
+	clustertest.Run(t, func(t *testing.T) {
+		var read atomic.Int64
+		var c *Client
+		clustertest.New(t, clustertest.Config{Members: nodes, Setup: func(m *clustertest.Member) {
+			c = New(Config{Cluster: m.Cluster, Local: countingLocal{jobs, &read}, Group: m.Group, Logger: m.Logger})
+		}})
+		find := func(q jobquery.Query) api.JobList {
+			list, err := c.List(t.Context(), q)
+			jobtest.Must(t, err)
+			if n := read.Swap(0); n > 60*nodes {
+				t.Errorf("%+v: the nodes read %d states", q, n)
+			}
+			return list
+		}
+
+		list := find(jobquery.Query{Limit: limit, AllOpen: true})
+		if len(list.Jobs) != limit+open || list.Older != ended-limit || list.Jobs[limit].Name != "still-open" {
+			t.Errorf("got %d jobs and %d older ones", len(list.Jobs), list.Older)
+		}
+		for text, at := range map[string]int{"train.sh": 0, "oldest-ended": ended - 1, "still-open": ended, id[len(id)-8:]: ended - 2} {
+			view := jobname.View{Jobs: find(jobquery.Query{Filter: jobname.Filter(text, api.UseRead)}).Jobs}
+			if got, err := jobname.Resolve(view, text, api.UseRead); err != nil || got.Job != jobs[at].Job {
+				t.Errorf("%s: got %+v, %v", text, got, err)
+			}
+		}
+		namesakes := find(jobquery.Query{Filter: jobname.Filter("train.sh", api.UseEnter)}).Jobs
+		if namesakes[len(namesakes)-1].Job != jobtest.JobID(0) {
+			t.Error("ended jobs hide an open one of the same name")
+		}
+	})
+}
+
+// answer returns a node's page. A node of an earlier release knows only offsets.
+func (l fakeLocal) answer(q protocol.JobList, isEarlier bool) *protocol.JobsAnswer {
+	if isEarlier {
+		q = protocol.JobList{From: q.From, Limit: q.Limit}
+	}
+	page, more := l.List(context.Background(), &q)
+	return &protocol.JobsAnswer{Jobs: page, More: more, Filtered: !isEarlier}
+}
+
+// staleAndCurrent returns the jobs of two nodes. The first has missed the ends of all but the 3 oldest jobs.
+func staleAndCurrent() (stale, current fakeLocal) {
+	return numbered(0, 1200, 1, protocol.StateRunning, ""), numbered(3, 1300, 1, protocol.StateFailed, "")
+}
+
+func TestFiltersApplyToMergedViewsOfAnyRelease(t *testing.T) {
+	stale, current := staleAndCurrent()
+	for earlier := range 4 { // a bit for each node
+		for _, c := range []struct {
+			query        api.JobQuery
+			count, first int
+		}{
+			{api.JobQuery{States: []string{"running"}, Limit: 5}, 3, 2},
+			{api.JobQuery{States: []string{"failed"}}, 1297, 1299},
+			{api.JobQuery{Since: time.Unix(1000+1290, 0), Limit: 20}, 10 + 3, 1299},
+		} {
+			q, err := jobquery.Parse(c.query)
+			jobtest.Must(t, err)
+			ask := func(q protocol.JobList) ([]*protocol.JobsAnswer, int) {
+				return []*protocol.JobsAnswer{stale.answer(q, earlier&1 != 0), current.answer(q, earlier&2 != 0)}, 2
+			}
+			s := &scan{query: q, sources: []*jobSource{{ask: ask}}}
+			if !s.run() || s.total() != c.count || s.found.sorted()[0].Job != jobtest.JobID(c.first) {
+				t.Errorf("%+v with earlier releases %02b: got %d jobs, want %d", c.query, earlier, s.total(), c.count)
+			}
+		}
+	}
+}
+
+func TestAnotherRegionCorrectsAStaleView(t *testing.T) {
+	clustertest.Run(t, func(t *testing.T) {
+		stale, current := staleAndCurrent()
+		clients, _ := startClients(t, func(i int) string { return fmt.Sprint("r", i) }, stale, current)
+		for i, c := range clients {
+			list, err := c.List(t.Context(), jobquery.Query{Limit: 1, AllOpen: true})
+			if err != nil || len(list.Jobs) != 1+3 {
+				t.Errorf("node %d: got %d jobs, %v", i, len(list.Jobs), err)
+			}
+		}
+	})
+}
+
+func TestJobThatEndsBetweenPagesHidesNoOther(t *testing.T) {
+	jobs := numbered(0, protocol.MaxJobsListed+2, 1, protocol.StateRunning, "")
+	ask := func(q protocol.JobList) ([]*protocol.JobsAnswer, int) {
+		a := jobs.answer(q, false)
+		jobs[0].State = protocol.StateFinal
+		return []*protocol.JobsAnswer{a}, 1
+	}
+	s := &scan{query: jobquery.Query{Filter: protocol.JobFilter{Phases: protocol.PhaseOpen}}, sources: []*jobSource{{ask: ask}}}
+	if !s.run() || s.live != len(jobs)-1 || s.found[jobs[0].Job] != nil {
+		t.Errorf("got %d of %d open jobs", s.live, len(jobs)-1)
+	}
+}
+
+func TestEndlessListIsCut(t *testing.T) {
+	jobs := numbered(0, 3, 1, protocol.StateRunning, "")
+	ask := func(q protocol.JobList) ([]*protocol.JobsAnswer, int) {
+		return []*protocol.JobsAnswer{jobs.answer(q, false), {Jobs: jobs[:1], More: 1}}, 3
+	}
+	s := &scan{sources: []*jobSource{{ask: ask}}}
+	if complete := s.run(); complete || s.live != len(jobs) || s.sources[0].silent != 1 {
+		t.Errorf("got %d jobs and %d silent nodes; complete: %v", s.live, s.sources[0].silent, complete)
+	}
+}
+
+func TestCutListKeepsOpenJobs(t *testing.T) {
+	jobs := slices.Concat(numbered(1, maxListed+2, 1, protocol.StateFinal, ""), numbered(0, 1, 1, protocol.StateRunning, ""))
+	clustertest.Run(t, func(t *testing.T) {
+		var c *Client
+		clustertest.New(t, clustertest.Config{Members: 1, Setup: func(m *clustertest.Member) {
+			c = New(Config{Cluster: m.Cluster, Local: jobs, Group: m.Group, Logger: m.Logger})
+		}})
+		list, err := c.List(t.Context(), jobquery.Query{})
+		if err != nil || !list.Cut || list.Jobs[len(list.Jobs)-1].Job != jobtest.JobID(0) {
+			t.Errorf("got %d jobs, %v; cut: %v", len(list.Jobs), err, list.Cut)
+		}
+	})
+}

@@ -1,0 +1,97 @@
+package client
+
+import (
+	"context"
+	"time"
+
+	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/base/lifetime"
+	"github.com/meshnode/meshnode/internal/core/net/cluster"
+	"github.com/meshnode/meshnode/internal/core/net/rpc"
+	"github.com/meshnode/meshnode/protocol"
+)
+
+const (
+	// A waiter polls after a tenth of the time that it has waited, within these bounds.
+	minPoll = 20 * time.Millisecond
+	maxPoll = 500 * time.Millisecond
+	// longPollTrips is the minimum length of a long poll, in round trips. The request itself takes
+	// one, during which the job is not watched.
+	longPollTrips = 4
+)
+
+// Wait returns when a job has ended. It calls report, which may be nil, with each change it sees. It
+// fails as Tracker.Refresh does.
+func (c *Client) Wait(ctx context.Context, job protocol.CID, report func(api.JobStatus)) (api.JobStatus, error) {
+	if report == nil {
+		report = func(api.JobStatus) {}
+	}
+	var last api.JobStatus
+	began, t := time.Now(), c.Track(job)
+	for {
+		if err := t.Refresh(ctx); err != nil {
+			return last, err
+		}
+		st := statusOf(t.State)
+		if t.isCurrent {
+			c.addFromManifest(ctx, t.State, &st)
+		} else {
+			st.Image, st.LeftOut = last.Image, last.LeftOut
+		}
+		if !st.State.Ended() {
+			if st.Job.Defined() && progressed(last, st) {
+				report(st)
+			}
+			last = st
+			if t.State.Cause == protocol.CauseCutOff {
+				lifetime.Sleep(ctx, maxPoll)
+				continue
+			}
+			if final := c.longPoll(ctx, job, st, min(max(minPoll, time.Since(began)/10), maxPoll)); final != nil {
+				st = statusOf(*final)
+			}
+		}
+		if st.State.Ended() {
+			report(st)
+			return st, nil
+		}
+		if ctx.Err() != nil {
+			return last, ctx.Err()
+		}
+	}
+}
+
+// progressed reports whether a waiter receives the change from one status to another. It gets every
+// status of a job that is uncommitted, is being prepared or has silent runs, so that it can warn if that lasts.
+func progressed(a, b api.JobStatus) bool {
+	if a.Uncommitted || b.Uncommitted || replicasChanged(a.Service, b.Service) {
+		return true
+	}
+	if len(a.Silent)+len(b.Silent) > 0 || len(a.Preparing)+len(b.Preparing) > 0 {
+		return true
+	}
+	countsChanged := a.Done != b.Done || a.Running != b.Running || a.Queued != b.Queued
+	return countsChanged || a.State != b.State || a.Waiting != b.Waiting
+}
+
+// longPoll waits for the delay. It returns early if the first coordinator reports a result that is not
+// in the last status, and with the job's state if that is final.
+func (c *Client) longPoll(ctx context.Context, job protocol.CID, last api.JobStatus, delay time.Duration) *protocol.JobState {
+	deadline := time.Now().Add(delay)
+	if len(last.Stewards) > 0 {
+		first := last.Stewards[0]
+		q := &protocol.JobRef{Job: job, UntilResult: !last.Root.Defined()}
+		q.Patience = min(max(delay, longPollTrips*c.cluster.RoundTrip(first)), maxPoll)
+		switch a, err := rpc.Ask(ctx, c.cluster.Wire, first, protocol.StatusCall, q, q.Patience+cluster.StragglerWait); {
+		case err != nil || a.Status == nil || a.Status.Job != job:
+		case c.rememberIfFinal(*a.Status):
+			return a.Status
+		case a.Status.Voidable || a.Status.State == protocol.StateFinal: // the other coordinators must confirm it
+			deadline = time.Now().Add(minPoll)
+		case q.UntilResult && a.Status.Root.Defined():
+			return nil
+		}
+	}
+	lifetime.Sleep(ctx, time.Until(deadline))
+	return nil
+}

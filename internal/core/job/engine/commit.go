@@ -1,0 +1,220 @@
+package engine
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/core/data/replica"
+	"github.com/meshnode/meshnode/internal/core/job/ledger"
+	"github.com/meshnode/meshnode/internal/core/job/runnable"
+	"github.com/meshnode/meshnode/internal/core/net/rpc"
+	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/scheduler"
+)
+
+// committer admits new jobs, and records their commits and early starts. It is safe for concurrent use.
+//
+// It reports success only once the manifest and the fact are on this node's disk, so a job that it has
+// accepted survives a restart.
+type committer struct{ *loader }
+
+// admit checks that a new job may run, and stores its manifest.
+func (cm *committer) admit(ctx context.Context, doc []byte) (protocol.CID, *protocol.Manifest, error) {
+	m, err := protocol.OpenManifest(doc)
+	if err != nil {
+		return "", nil, err
+	}
+	id := protocol.JobID(doc)
+	if cm.life(m) != scheduler.Running {
+		err := fmt.Errorf("job %s had to finish by %s; submit the work again as a new job", id, m.RunUntil.Format(time.RFC3339))
+		return "", nil, rpc.WithCause(api.RefusedExpired, err)
+	}
+	if err := cm.Cluster.MaySubmit(m.Submitter); err != nil {
+		return "", nil, err
+	}
+	if err := cm.Store.Put(ctx, id, doc); err != nil {
+		return "", nil, fmt.Errorf("storing the manifest: %w", err)
+	}
+	return id, m, nil
+}
+
+// Runnable fails with api.ErrNoCapableNode unless some nodes can run a job; see runnable.Check.
+func (e *Engine) Runnable(ctx context.Context, m *protocol.Manifest) error {
+	return e.committer.runnable(ctx, m)
+}
+
+func (cm *committer) runnable(ctx context.Context, m *protocol.Manifest) error {
+	return runnable.Check(ctx, cm.Cluster, m, func(needs protocol.Needs) bool {
+		return len(cm.requestLoans(ctx, protocol.Lend{Needs: needs, Slots: 1, Busy: true})) > 0
+	})
+}
+
+// commit makes a submitted job independent of its submitter and starts it (rule R1). It replicates
+// the job's bundle and manifest, and has the other coordinators record the commit. The submitter has
+// verified so many copies of any stored inputs. It returns the number of copies with which the job runs.
+func (cm *committer) commit(ctx context.Context, doc []byte, inputCopies int) (copies int, err error) {
+	id, m, err := cm.admit(ctx, doc)
+	if err != nil {
+		return 0, err
+	}
+	// The submitter has already asked the nodes that rank before this one, without success.
+	ranked := cm.Cluster.PortableCoordinators().Last(scheduler.Rank(string(id), cm.Cluster.Readers(m, cm.Cluster.Storing())))
+	silent := slices.Clone(ranked[:max(0, slices.Index(ranked, cm.id))])
+	silent = append(silent, cm.Cluster.Discover(ctx, silent...)...)
+	if !m.Policy.WaitForNode && !m.Early { // otherwise the submitter has checked, and may know other absent nodes
+		if err := cm.runnable(ctx, m); err != nil {
+			return 0, err
+		}
+	}
+
+	c := &commit{deps: cm.deps, job: id, doc: doc, until: m.InputsUntil(m.Created), inputCopies: inputCopies}
+	begin := scheduler.NewCommit
+	if c.inline, c.small = cm.Replicas.Inline(ctx, append(m.Bundle(), id)); c.small {
+		begin = scheduler.NewSmallCommit
+	} else if len(doc) <= protocol.MaxSent {
+		c.inline = protocol.Sent{{CID: id, Data: doc}}
+	}
+	machine := begin(id, m.Bundle(), m.Copies, cm.id, cm.Cluster.Alive(), cm.Cluster.Readers(m, cm.Cluster.Storing()))
+	machine.RankLast(cm.Cluster.HolderRanking().Portables)
+	machine.Doubt(silent)
+	if err := cm.Cluster.Wire.Drive(ctx, machine, c.ask); err != nil {
+		return 0, err
+	}
+	if why := machine.Failed(); why != "" {
+		return 0, errors.New(why)
+	}
+	fact, err := c.fact(machine.Copies())
+	if err == nil {
+		err = cm.begin(ctx, m, fact, machine.Holders())
+	}
+	if err != nil {
+		return 0, err
+	}
+	cm.Logger.Info("job committed", "job", id, "submitter", m.Submitter, "copies", machine.Copies())
+	return machine.Copies(), nil
+}
+
+// commit sends the questions of a scheduler.Commit.
+type commit struct {
+	*deps
+	job    protocol.CID
+	doc    []byte
+	until  time.Time
+	inline protocol.Sent // the manifest, if it fits in a request
+	small  bool          // inline also has all inputs
+
+	inputCopies int
+
+	once    sync.Once
+	signed  ledger.Fact
+	signErr error
+}
+
+// fact returns the fact that the job is committed. All coordinators must get the same one.
+func (c *commit) fact(copies int) (ledger.Fact, error) {
+	c.once.Do(func() {
+		f := protocol.Fact{Job: c.job, Kind: protocol.Committed, At: c.Cluster.Clock.Local(), Copies: copies, InputCopies: c.inputCopies}
+		c.signed, c.signErr = ledger.SignFact(f, c.Cluster.Key())
+	})
+	return c.signed, c.signErr
+}
+
+func (c *commit) ask(ctx context.Context, a scheduler.Ask) (scheduler.Reply, error) {
+	switch {
+	case a.Question == scheduler.AskKeep, a.Question == scheduler.AskHold && c.small:
+		return c.Replicas.Hold(ctx, a.To, &protocol.Hold{Roots: a.Roots, Sources: []peer.ID{c.id}, Until: replica.Unix(c.until), For: c.job, Sent: c.inline})
+	case a.Question == scheduler.AskCommit:
+		fact, err := c.fact(a.Copies)
+		if err != nil {
+			return scheduler.Reply{}, err
+		}
+		q := &protocol.Commit{Manifest: c.doc, Facts: []protocol.Signed{fact.Signed}}
+		answer, err := rpc.Ask(ctx, c.Cluster.Wire, a.To, protocol.CommitCall, q, rpc.HoldWait) // it may queue behind other jobs' inputs
+		return rpc.ReplyOf(answer), err
+	}
+	return c.Replicas.Asker(replica.Placement{Until: c.until, For: c.job, Class: protocol.SpaceStandby})(ctx, a)
+}
+
+// begin records a commit or an early start, and starts offering the job's tasks. Sources hold all its
+// inputs, except the stored ones.
+func (cm *committer) begin(ctx context.Context, m *protocol.Manifest, fact ledger.Fact, sources []peer.ID) error {
+	var splits scheduler.Splits
+	if len(m.Stored) > 0 && (!m.Early || fact.Body.Kind == protocol.Started) {
+		splits = cm.Replicas.JobInputs.FindSplits(ctx, m)
+	}
+	return cm.record(ctx, fact.Body.Job, fact.Body.Kind, func(now time.Time, j *job) {
+		j.located = now
+		if len(m.Stored) == 0 || !m.Early || splits != nil { // the bundle's holders have no input that is read in place
+			j.coordinator.SetSources(sources)
+		}
+		if splits != nil {
+			j.coordinator.SetSplits(splits)
+		}
+		// Another coordinator may have sent this very fact back already.
+		known := cmp.Or(j.plan.Ledger.Fact(protocol.Started), j.plan.Ledger.Fact(protocol.Committed))
+		first := known == nil || cm.isOwnCopy(known, fact.Body)
+		cm.loop.add(now, j, ledger.Batch{Facts: []ledger.Fact{fact}})
+		if first {
+			cm.loop.perform(now, j.coordinator.Begin(now))
+		}
+	})
+}
+
+// isOwnCopy reports whether a fact in a ledger is the one that this node has just signed.
+func (cm *committer) isOwnCopy(known, own *protocol.Fact) bool {
+	return known.By == cm.id && known.Kind == own.Kind && known.At.Unix() == own.At.Unix()
+}
+
+// acceptCommit stores the manifest and the commit of a job that another coordinator is starting.
+func (cm *committer) acceptCommit(ctx context.Context, q *protocol.Commit) error {
+	id := protocol.JobID(q.Manifest)
+	if _, err := protocol.OpenManifest(q.Manifest); err != nil {
+		return err
+	}
+	if len(q.Facts) > protocol.MaxReceiptBatch {
+		return errors.New("the request has too many facts")
+	}
+	if err := cm.Store.Put(ctx, id, q.Manifest); err != nil {
+		return fmt.Errorf("storing the manifest: %w", err)
+	}
+	if err := cm.ensureJob(ctx, id, cm.id); err != nil {
+		return err
+	}
+	b, err := cm.verify.Open(ctx, &protocol.Done{Job: id, Facts: q.Facts})
+	if err != nil {
+		return err
+	}
+	return cm.record(ctx, id, protocol.Committed, func(now time.Time, j *job) { cm.loop.add(now, j, b) })
+}
+
+// record calls add in the loop, and fails unless a fact of the given kind is then on disk. Otherwise
+// the job would not survive a restart.
+func (cm *committer) record(ctx context.Context, id protocol.CID, kind protocol.FactKind, add func(time.Time, *job)) error {
+	if err := cm.ensureJob(ctx, id, cm.id); err != nil {
+		return err
+	}
+	err := fmt.Errorf("job %s was not accepted: it has expired, or this node is stopping", id)
+	cm.withJob(ctx, id, func(now time.Time, j *job) {
+		add(now, j)
+		err = nil
+		if !cm.loop.writer.durable(j, kind) {
+			err = errNotWritten("the start", id)
+		}
+	})
+	if err == nil && kind == protocol.Committed { // the submitter may leave, and the power may fail
+		err = cm.Store.Sync()
+	}
+	return err
+}
+
+func errNotWritten(what string, job protocol.CID) error {
+	return fmt.Errorf("%s of job %s could not be written to this node's disk; free some space there, or use another node", what, job)
+}

@@ -1,0 +1,231 @@
+package engine
+
+import (
+	"context"
+	"crypto/rand"
+	"log/slog"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/meshnode/meshnode/internal/core/data/replica"
+	"github.com/meshnode/meshnode/internal/core/job/ledger"
+	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/scheduler"
+)
+
+// perform carries out the effects that the state machines return.
+func (l *loop) perform(now time.Time, effects []scheduler.Effect) {
+	for _, e := range effects {
+		switch e := e.(type) {
+		case scheduler.Send:
+			l.send(e.To, e.Message)
+		case scheduler.Start:
+			l.spans.start(now, e)
+		case scheduler.Fetch:
+			if j := l.jobs[e.Job]; j != nil {
+				l.spans.executor.Prefetch(j.plan.Manifest, e)
+			}
+		case scheduler.Stop:
+			l.spans.stop(e)
+			l.stopSeat(e)
+		case scheduler.Recall:
+			if t := l.spans.running[jobTask{e.Job, e.Task}]; t != nil {
+				l.spans.collect(now, t.span)
+			}
+		case scheduler.Granted:
+			if granted := l.granted[e.Slot]; granted != nil {
+				delete(l.granted, e.Slot)
+				close(granted)
+			}
+		case scheduler.Stole:
+			for _, id := range l.coordinatorsOf(e.Job) {
+				l.send(id, &protocol.Stolen{Job: e.Job, From: e.From, Tasks: e.Tasks})
+			}
+		case scheduler.GaveBack:
+			for _, id := range l.coordinatorsOf(e.Job) {
+				l.send(id, &protocol.Return{
+					Job: e.Job, Tasks: e.Tasks, Unreached: e.Unreached, Exit: e.Exit, Superseded: e.Superseded, Preempted: e.Preempted,
+				})
+			}
+		case scheduler.Check:
+			l.checkResults(e)
+		case scheduler.Settle:
+			l.settle(e)
+		case scheduler.Sample:
+			f := protocol.Fact{Job: e.Job, Kind: protocol.Sampled, Root: e.Root}
+			_, _ = rand.Read(f.Seed[:]) // never fails
+			l.publish(now, f)
+		case scheduler.Record:
+			l.publish(now, e.Fact)
+		case scheduler.Conclude:
+			if j := l.jobs[e.Job]; j != nil {
+				l.publish(now, j.plan.FailedFact(e))
+			}
+		case scheduler.Shed:
+			l.shed(e)
+		case scheduler.Unknown:
+			l.publishLost(now, e)
+		case scheduler.Noted:
+			l.Logger.LogAttrs(context.Background(), slog.LevelInfo, e.What,
+				slog.String("job", e.Job.String()), slog.String("task", e.Task.String()), slog.String("peer", e.Peer.String()), slog.String("why", e.Why))
+		}
+	}
+}
+
+// publish dates and signs a fact, adds it to the ledger and sends it to the job's coordinators.
+func (l *loop) publish(now time.Time, f protocol.Fact) {
+	j := l.jobs[f.Job]
+	if j == nil {
+		return
+	}
+	if b, ok := l.sign(now, f); ok {
+		l.add(now, j, b)
+		l.forward(now, j, b)
+	}
+}
+
+// sign dates and signs facts. It logs a failure.
+func (l *loop) sign(now time.Time, facts ...protocol.Fact) (b ledger.Batch, ok bool) {
+	for _, f := range facts {
+		f.At = now
+		fact, err := ledger.SignFact(f, l.Cluster.Key())
+		if err != nil {
+			l.Logger.Error("failed to sign a fact", "job", f.Job, "error", err)
+			return b, false
+		}
+		b.Facts = append(b.Facts, fact)
+	}
+	return b, true
+}
+
+// publishLost records that tasks were lost with the only node that was allowed to run them.
+func (l *loop) publishLost(now time.Time, e scheduler.Unknown) {
+	j := l.jobs[e.Job]
+	if j == nil {
+		return
+	}
+	for _, k := range e.Tasks {
+		inputs, _ := j.plan.InputsDigest(k)
+		chosen := scheduler.ChosenFor(e.Job, j.plan.Manifest, k)
+		l.publish(now, protocol.Fact{Job: e.Job, Kind: protocol.FailedRun, Run: &protocol.Failure{
+			Task: k, Inputs: inputs, Kind: protocol.FailUnknown, Text: scheduler.LostText(chosen.ID),
+		}})
+	}
+}
+
+// forward sends records to a job's coordinators until they acknowledge them.
+func (l *loop) forward(now time.Time, j *job, b ledger.Batch) {
+	receipts, facts := make([]protocol.SignedReceipt, len(b.Receipts)), make([]protocol.Signed, len(b.Facts))
+	for i, r := range b.Receipts {
+		receipts[i] = r.Signed
+	}
+	for i, f := range b.Facts {
+		facts[i] = f.Signed
+	}
+	for _, d := range scheduler.Batches(j.plan.Job, receipts, facts) {
+		l.perform(now, l.courier.Post(now, d, l.Cluster.Others(j.coordinator.Stewards())))
+	}
+}
+
+// settle replicates the parts of a job's result with their receipts, and then declares the job final
+// (rules R2 and R5).
+func (l *loop) settle(e scheduler.Settle) {
+	j := l.jobs[e.Job]
+	if j == nil || j.settling {
+		return
+	}
+	j.settling = true
+	epoch := j.plan.Ledger.Epoch()
+	parts, receipts := j.plan.Results(e.Parts)
+	last, more := j.plan.Results(e.Last)
+	maps.Copy(receipts, more)
+	storing := l.Cluster.Readers(j.plan.Manifest, l.Cluster.Storing())
+	if !j.yielded && len(storing) > 1 && j.plan.IsReadFirst(l.id) {
+		l.settleAfterReader(j, e, slices.Concat(parts, last))
+		return
+	}
+	s := scheduler.NewSettlement(e.Job, parts, last, j.plan.Manifest.Copies, l.Cluster.Alive(), storing)
+	s.RankLast(l.Cluster.HolderRanking().Portables)
+	s.TakeTurns(j.plan.Turns(e.Parts))
+	s.SetPartSize(j.plan.ResultSize() / int64(len(e.Parts)))
+	l.background(func(ctx context.Context) func(time.Time) {
+		err := l.Cluster.Wire.Drive(ctx, s, l.Replicas.Asker(replica.Placement{Job: e.Job, Receipts: receipts, Class: protocol.SpaceCopy}))
+		return func(now time.Time) {
+			j.settling = false
+			switch {
+			case err != nil || l.open.byID[e.Job] != j:
+			case s.Failed() != "":
+				l.Logger.Info("the result does not have enough copies yet", "job", e.Job, "why", s.Failed())
+				if s.Lost() {
+					l.checkResults(scheduler.Check{Job: e.Job, Task: e.Parts[0], Deps: e.Parts})
+					l.checkResults(scheduler.Check{Job: e.Job, Task: e.Last[0], Deps: e.Last})
+				}
+			case j.plan.Root() == e.Root && j.plan.Ledger.Epoch() == epoch: // otherwise another settlement follows
+				l.publish(now, j.plan.FinalFact(s.Copies()))
+			}
+		}
+	})
+}
+
+// settleAfterReader leaves the links to the command that reads a job's result, and then begins the settlement.
+func (l *loop) settleAfterReader(j *job, e scheduler.Settle, result []protocol.CID) {
+	j.yielded = true
+	l.background(func(ctx context.Context) func(time.Time) {
+		l.Replicas.Reads.AwaitEnd(ctx, result)
+		return func(time.Time) {
+			j.settling = false
+			if l.open.byID[e.Job] == j && j.plan.Root() == e.Root { // otherwise the coordinator asks again
+				l.settle(e)
+			}
+		}
+	})
+}
+
+// shed makes room for a job's tasks (rule R24).
+func (l *loop) shed(e scheduler.Shed) {
+	j := l.jobs[e.Job]
+	if j == nil {
+		return
+	}
+	l.Logger.Info("a job is out of space, and gives up spare copies", "job", e.Job, "inputs", e.Inputs)
+	l.background(func(ctx context.Context) func(time.Time) {
+		l.Cluster.Capacities(ctx) // the coordinator compares the job with them
+		l.Replicas.Space.ReclaimFor(ctx, replica.Reclaim{Job: e.Job, Inputs: e.Inputs}, e.Nodes...)
+		return func(time.Time) { j.coordinator.HasShed() }
+	})
+}
+
+// checkResults asks all nodes for results that could not be read. Those that no node has are marked
+// as lost, so their tasks run again.
+func (l *loop) checkResults(e scheduler.Check) {
+	j := l.jobs[e.Job]
+	if j == nil || j.checking[e.Task] {
+		return
+	}
+	j.checking[e.Task] = true
+	results := make([]protocol.CID, len(e.Deps))
+	var q replica.Query
+	for i, k := range e.Deps {
+		switch results[i], _ = j.plan.Result(k); {
+		case !results[i].Defined():
+		case j.plan.HeldAlone(k):
+			q.Blocks = append(q.Blocks, results[i])
+		default:
+			q.Roots = append(q.Roots, results[i])
+		}
+	}
+	l.background(func(ctx context.Context) func(time.Time) {
+		holders := l.Replicas.Find(ctx, q)
+		return func(now time.Time) {
+			delete(j.checking, e.Task)
+			for i, k := range e.Deps {
+				l.perform(now, j.coordinator.Checked(k, results[i], len(holders[results[i]]) > 0))
+			}
+			if !j.ended {
+				l.tickJob(now, j)
+			}
+			j.noteMilestone()
+		}
+	})
+}

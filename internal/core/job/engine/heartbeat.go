@@ -1,0 +1,160 @@
+package engine
+
+import (
+	"slices"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/meshnode/meshnode/internal/core/job/heartbeat"
+	"github.com/meshnode/meshnode/internal/core/net/mesh/load"
+	"github.com/meshnode/meshnode/protocol"
+)
+
+// heartbeater sends this node's heartbeats and its load, and passes the heartbeats of others to the
+// coordinators. The loop owns it.
+//
+// A recipient gets one heartbeat in each round, within the protocol's limits. If the jobs do not all
+// fit, they take turns.
+type heartbeater struct {
+	*deps
+	loop     *loop
+	sent     time.Time // of the last round
+	lists    heartbeat.JobLists
+	firstJob int // the index of the job with which the next round begins
+
+	coordinated heartbeat.Round // has only the lists of jobs
+	version     uint64          // of the open jobs in those lists
+	isTransient bool            // the lists hold for only one round
+}
+
+// sendAll tells the coordinators of this node's tasks, and its fellow coordinators, that it
+// is alive and what it holds.
+func (hb *heartbeater) sendAll(now time.Time) {
+	out := heartbeat.Round{}
+	claims := hb.loop.worker.Claims(now)
+	for _, c := range claims { // running tasks of all jobs go before queued ones
+		hb.correctClock(c.Generations)
+		if j := hb.loop.jobs[c.Job]; j != nil && j.plan.Uncommitted() {
+			c.Fetching = hb.loop.spans.preparing.Fetching(now, c.Job)
+		}
+		for _, id := range hb.loop.coordinatorsOf(c.Job) {
+			running := c
+			running.Tasks = slices.Clone(c.Tasks[:c.Running])
+			out.To(id).Claim(running)
+		}
+	}
+	for _, c := range claims {
+		for _, id := range hb.loop.coordinatorsOf(c.Job) {
+			out.To(id).Claim(protocol.Claim{Job: c.Job, Tasks: c.Tasks[c.Running:], Unstarted: c.Unstarted})
+		}
+	}
+	hb.addPreparations(now, out)
+	hb.addCoordinated(now, out)
+	for id, h := range out {
+		h.Boot = hb.Cluster.Boot()
+		h.Clock = hb.Cluster.Clock.Local()
+		hb.lists.Shorten(now, id, &h.Ping)
+		hb.loop.send(id, &h.Ping)
+	}
+}
+
+// addPreparations tells each job's coordinators what this node is fetching and unpacking for it.
+func (hb *heartbeater) addPreparations(now time.Time, out heartbeat.Round) {
+	for _, p := range hb.loop.spans.preparing.List(now, hb.id) {
+		for _, id := range hb.loop.coordinatorsOf(p.Job) {
+			if h := out.To(id); len(h.Preparing) < protocol.MaxPreparations {
+				h.Preparing = append(h.Preparing, p)
+			}
+		}
+	}
+}
+
+// correctClock converts the generations of runs to the mesh's time, by which they are compared with other nodes'.
+func (hb *heartbeater) correctClock(generations []int64) {
+	offset := hb.Cluster.Clock.Error() + hb.Cluster.Clock.Offset()
+	for i, g := range generations {
+		if g != 0 {
+			generations[i] += offset.Milliseconds()
+		}
+	}
+}
+
+// addCoordinated names the jobs that this node coordinates to their other coordinators.
+func (hb *heartbeater) addCoordinated(now time.Time, out heartbeat.Round) {
+	if hb.coordinated == nil || hb.isTransient || hb.version != hb.loop.open.version {
+		hb.listCoordinated(now)
+	}
+	for id, h := range hb.coordinated {
+		out.To(id).Jobs = h.Jobs
+	}
+}
+
+// listCoordinated sets coordinated. The next round begins with the first job that did not fit in this one.
+func (hb *heartbeater) listCoordinated(now time.Time) {
+	hb.coordinated = heartbeat.Round{}
+	hb.version = hb.loop.open.version
+	hb.isTransient = false
+
+	jobs := slices.Collect(hb.loop.open.all())
+	first, overflowed := min(hb.firstJob, len(jobs)), false
+	hb.firstJob = 0
+	for i := range jobs {
+		at := (first + i) % len(jobs)
+		coordinators := jobs[at].coordinator.Stewards()
+		if jobs[at].coordinator.Waking(now) {
+			hb.isTransient = true
+			continue
+		}
+		if !slices.Contains(coordinators, hb.id) || jobs[at].coordinator.Dormant() {
+			continue
+		}
+		for _, id := range coordinators {
+			if id != hb.id && !hb.coordinated.To(id).Coordinates(jobs[at].plan.Job) && !overflowed {
+				hb.firstJob, overflowed = at, true
+				hb.isTransient = true
+			}
+		}
+	}
+}
+
+// announceLoad gossips this node's load and capabilities.
+func (hb *heartbeater) announceLoad() {
+	bounded := func(n int64) int64 { return min(max(0, n), protocol.MaxBytes) } // peers reject other values
+	running, queued := hb.loop.load()
+	blocks, size := hb.Store.Stats()
+	hb.Cluster.SetUsage(hb.loop.worker.Usage())
+	hb.Cluster.Announce(load.Load{
+		Running: running, Queued: queued, Has: hb.Cluster.Capabilities(),
+		FreeMemory: bounded(hb.loop.worker.Free().Memory), FreeDisk: bounded(hb.Store.FreeDisk()),
+		Blocks: bounded(blocks), Bytes: bounded(size),
+	})
+}
+
+func (hb *heartbeater) receive(now time.Time, from peer.ID, p *protocol.Ping) {
+	hb.loop.observeHeartbeatClock(now, from, p.Clock)
+	claims := map[protocol.CID]protocol.Claim{}
+	if len(p.Claims) > 0 && hb.Cluster.HasRole(from, protocol.RoleWork) {
+		for _, c := range p.Claims {
+			if j := hb.loop.open.byID[c.Job]; j != nil {
+				claims[c.Job], hb.loop.open.awake[c.Job] = c, j
+			}
+		}
+		if hb.Cluster.IsRemote(from) {
+			hb.loop.loans.renew(now, from, p.Boot)
+		}
+	}
+	listed, heard := hb.lists.Receive(now, from, p, hb.loop.open.version)
+	for _, id := range listed {
+		if j := hb.loop.jobs[id]; j != nil {
+			j.coordinator.FollowFellow(heard, from)
+		}
+	}
+	for j := range hb.loop.open.active() {
+		j.preparing.Observe(now, j.plan.Job, from, p.Preparing)
+		c := claims[j.plan.Job]
+		hb.loop.perform(now, j.coordinator.Pinged(now, from, p.Boot, c.Tasks, c.Running))
+		hb.loop.perform(now, j.coordinator.PingedReplicas(now, from, c.Replicas))
+		hb.loop.perform(now, j.coordinator.PingedRuns(now, from, &c))
+	}
+}

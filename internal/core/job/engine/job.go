@@ -1,0 +1,361 @@
+package engine
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/meshnode/meshnode/internal/base/sorting"
+	"github.com/meshnode/meshnode/internal/core/job/ledger"
+	"github.com/meshnode/meshnode/internal/core/job/preparing"
+	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/scheduler"
+	"github.com/meshnode/meshnode/storage"
+)
+
+const (
+	// maxJobs bounds the jobs in memory.
+	maxJobs = 10000
+	// maxEndedJobs is the number of ended jobs that stay in memory once they have been unused for
+	// evictAfter. Queries mostly concern recent jobs, and loading a large one takes seconds.
+	maxEndedJobs = 64
+	evictAfter   = 5 * time.Second
+	// resendFor is how long unacknowledged records of an ended job are resent. A coordinator with a
+	// full disk would otherwise get them forever.
+	resendFor = time.Minute
+)
+
+// job is the loop's state of one job.
+type job struct {
+	plan        *scheduler.Plan
+	coordinator *scheduler.Steward
+	home        string    // its region
+	started     time.Time // by which jobs are listed
+
+	// unwritten holds the records that a full disk refused. Until they are written, this node
+	// acknowledges nothing of the job and claims no copy by its receipts.
+	unwritten []storage.Pair
+	hasLogs   bool
+	announced time.Time // when its coordinators were last sent a digest
+	located   time.Time // when the holders of its inputs were last looked up
+	viewIsOld bool      // a fact, such as its commit, may have changed its coordinators since setNodes
+	settling  bool
+	yielded   bool // a settlement has waited for the reader of the result
+	checking  map[protocol.Key]bool
+	scratch   *storage.Scratch // see scratchOf
+	exitLogs  []func()         // see keepLog
+	preparing preparing.Reports
+
+	awaitsCommit bool   // this node has started the job early, and its commit has not returned
+	commitError  string // why the last attempt to commit it failed
+	milestone    milestone
+
+	// removalsApplied is the number of removals with which the job's receipts were compared while it was open.
+	removalsApplied int
+	arrivals        *ledger.Batch // the new records, while discardUntrusted reads the others; otherwise nil
+
+	dormant     bool // as of its last update in the loop's open jobs
+	closed      bool // it has left the loop's open jobs
+	ended       bool
+	resendUntil time.Time
+	used        time.Time
+	archived    bool // the archive has a current summary
+}
+
+// state returns the job's status as this node sees it.
+func (j *job) state(now time.Time) protocol.JobState {
+	st, m := j.coordinator.State(now), j.plan.Manifest
+	st.Bytes, st.Policy, st.RunUntil = m.Bytes, m.Policy, m.RunUntil
+	st.Wanted, st.Mode, st.Require, st.Region = m.Copies, m.Mode, m.Require, j.home
+	st.Uncommitted = st.Uncommitted || j.awaitsCommit && j.plan.InputUse() != scheduler.InputsUnused
+	if st.Uncommitted {
+		st.CommitError = j.commitError
+	}
+	if !j.ended {
+		st.Preparing = j.preparing.List(now)
+	}
+	done, total := 0, 0
+	for i := range m.Stages {
+		if m.Stages[i].IsSource() {
+			done, total = done+j.plan.StageDone(i), total+m.Stages[i].Tasks
+		}
+	}
+	st.BytesDone = int64(float64(m.Bytes) * float64(done) / float64(total))
+	return st
+}
+
+// summary describes the job, which must have ended.
+func (j *job) summary() *ledger.Summary {
+	m := j.plan.Manifest
+	return &ledger.Summary{
+		State: j.state(time.Now()), End: j.plan.Ended().Kind, Outcome: j.outcome(),
+		Created: m.Created, KeepUntil: m.KeepUntil, Version: j.coordinator.Ending().Version(),
+	}
+}
+
+// outcome returns what the job's result consists of, or nil if that is not known here.
+func (j *job) outcome() *ledger.Outcome {
+	parts, joins, known := j.plan.Outcome()
+	if !known {
+		return nil
+	}
+	return &ledger.Outcome{Parts: parts, Joins: joins, Memoized: j.plan.Manifest.Policy.Memo}
+}
+
+// newJob adds a job with an empty ledger.
+func (l *loop) newJob(now time.Time, id protocol.CID, m *protocol.Manifest) *job {
+	j := &job{
+		home: l.Cluster.Home(m), plan: scheduler.NewPlan(id, m), started: m.Created,
+		checking: map[protocol.Key]bool{}, milestone: milestone{next: make(chan struct{})}, used: now,
+		removalsApplied: l.Cluster.Removals(), // by merge
+	}
+	j.coordinator = scheduler.NewSteward(j.plan, l.id, newRand())
+	l.clock.SetOwn(l.Cluster.Clock.Error()) // a job may be loaded before the first tick
+	j.coordinator.SetClock(l.clock)
+	l.jobs[id] = j
+	l.open.add(j)
+	l.manifests.Store(id, m)
+	if !l.Cluster.IsLocal(j.home) && l.members.remote[j.home] == nil {
+		l.members.refreshRemote()
+	}
+	j.coordinator.SetAwake(l.awake)
+	l.setNodes(now, j)
+	return j
+}
+
+// setNodes gives a job's coordinator the loop's view of the nodes, and reports whether the job's coordinators
+// have changed.
+func (l *loop) setNodes(now time.Time, j *job) bool {
+	j.viewIsOld = false
+	if l.Cluster.IsLocal(j.home) {
+		j.coordinator.SetMissing(l.members.missing)
+	}
+	before := j.coordinator.Stewards()
+	l.perform(now, j.coordinator.SetNodes(now, l.Keys.Mark(j.plan, l.members.candidates(j))))
+	if slices.Equal(before, j.coordinator.Stewards()) {
+		return false
+	}
+	l.open.version++
+	return true
+}
+
+// loadJob adds a job with the records from its ledger on disk. It reports false if the loop is full.
+func (l *loop) loadJob(now time.Time, id protocol.CID, m *protocol.Manifest, stored ledger.Batch) bool {
+	if l.jobs[id] != nil {
+		return true
+	}
+	if len(l.jobs) >= maxJobs && !l.evictOldest(now, 0) {
+		return false
+	}
+	l.refreshIfStale(now)
+	j := l.newJob(now, id, m)
+	var history []protocol.Event
+	if _, j.archived = l.archive.Lookup(id); j.archived {
+		history = l.archive.History(id) // the merge removes an outdated summary with its history
+	}
+	// The disk also has the receipts that the ledger dropped. Earlier stages decide which ones count.
+	sorting.StableBy(stored.Receipts, func(a, b ledger.Receipt) int { return a.Body.Task.Stage - b.Body.Task.Stage })
+	l.merge(now, j, stored, true)
+	switch {
+	case j.ended && len(history) > 0:
+		j.coordinator.SetHistory(history)
+	case !j.ended:
+		l.writer.unarchive(j) // in case the record of its end was lost
+		l.trackOpen(now, j)
+	}
+	return true
+}
+
+// trackOpen tells the other services of a job that has entered the loop's open jobs.
+func (l *loop) trackOpen(now time.Time, j *job) {
+	l.Cluster.DiscoverLater(l.members.nodes)
+	l.Repair.Track(scheduler.RepairGroup{Key: string(j.plan.Job), Copies: min(2, len(l.Cluster.Storing())), Since: now, Growing: true})
+}
+
+// reassign updates a job's view of the nodes, and announces the job if its coordinators change.
+func (l *loop) reassign(now time.Time, j *job) {
+	if l.setNodes(now, j) {
+		l.announce(j)
+	}
+}
+
+// announce sends a digest of a job's ledger to its coordinators. Those that do not know the job
+// load it.
+func (l *loop) announce(j *job) {
+	coordinators := j.coordinator.Stewards()
+	for _, id := range l.Cluster.Others(coordinators) {
+		l.send(id, j.plan.Ledger.Announce(slices.Contains(coordinators, l.id), true))
+	}
+}
+
+// coordinatorsOf returns the nodes that should get a job's records, in rank order.
+func (l *loop) coordinatorsOf(id protocol.CID) []peer.ID {
+	j := l.jobs[id]
+	if j == nil || j.ended && time.Now().After(j.resendUntil) {
+		return nil
+	}
+	return j.coordinator.Stewards()
+}
+
+// add merges verified records into a job's ledger, in memory and on disk, and acts on them.
+func (l *loop) add(now time.Time, j *job, b ledger.Batch) { l.merge(now, j, b, false) }
+
+func (l *loop) merge(now time.Time, j *job, b ledger.Batch, fromDisk bool) {
+	var added ledger.Batch
+	var effects []scheduler.Effect
+	stopped, was, epoch := false, j.plan.Ended(), j.plan.Ledger.Epoch()
+	for _, f := range b.Facts { // first, because they decide which receipts a full ledger keeps
+		if !l.verify.AllowsFact(j.plan.Manifest, f.Body) || !j.plan.AddFact(f.Signed, f.Body) {
+			continue
+		}
+		added.Facts = append(added.Facts, f)
+		stopped = stopped || f.Body.Kind == protocol.Stopped
+		if f.Body.Run != nil {
+			j.coordinator.FailedRun(now, f.Body.By, f.Body.Run)
+		}
+	}
+	isOpen := j.plan.Ended() == nil
+	for _, r := range b.Receipts {
+		if isOpen && ledger.Compromised(l.Cluster, r.Body) {
+			continue
+		}
+		if l.verify.HasTask(j.plan.Manifest, r.Body.Task) && j.plan.AddReceipt(r.Signed, r.Body) {
+			added.Receipts = append(added.Receipts, r)
+			effects = append(effects, j.coordinator.Received(now, r.Body)...)
+		}
+	}
+	if f := cmp.Or(j.plan.Ledger.Fact(protocol.Started), j.plan.Ledger.Fact(protocol.Committed)); f != nil {
+		j.started = f.At
+	}
+	if len(added.Facts) > 0 {
+		j.viewIsOld = true
+	}
+	j.used = now
+	if j.arrivals != nil {
+		j.arrivals.Append(added)
+	}
+	if !j.hasLogs {
+		j.hasLogs = len(added.Logs()) > 0
+	}
+	if fromDisk {
+		j.coordinator.Resumed()
+	} else {
+		l.writer.write(j, added)
+	}
+	l.pruneDisk(j, added)
+	if stopped && !j.ended {
+		l.perform(now, l.worker.Unqueue(j.plan.Job))
+		l.broadcast(j, protocol.Stopped)
+	}
+	l.perform(now, effects)
+	if j.plan.Ledger.Epoch() > epoch && !fromDisk {
+		l.beginEpoch(now, j)
+	}
+	if len(added.Receipts)+len(added.Facts) > 0 {
+		l.perform(now, j.coordinator.Object(now, witness{l, j.plan.Job})) // before the end can stop a run
+	}
+	if !j.ended && j.plan.Ended() != nil {
+		l.end(now, j)
+	}
+	if j.ended && j.plan.Ended() == nil {
+		l.reopen(now, j)
+	}
+	if !j.ended {
+		l.tickJob(now, j)
+	} else if len(added.Receipts)+len(added.Facts) > 0 {
+		l.uphold(now, j)
+		if was != nil {
+			l.amend(j, was)
+		}
+		if j.plan.Ledger.Fact(protocol.Removed) != nil { // its result no longer lacks copies
+			l.Repair.Track(l.endedGroup(j.plan.Job, j.home, j.plan.Manifest.Copies, 0, time.Time{}))
+		}
+		l.noteVersion(j)
+	}
+	j.noteMilestone()
+}
+
+// end stops a job's local tasks, tells its workers, and hands its data over to repair.
+func (l *loop) end(now time.Time, j *job) {
+	id, m, fact := j.plan.Job, j.plan.Manifest, j.plan.Ended()
+	l.tickJob(now, j) // frees reservations
+	j.ended = true
+	j.resendUntil = now.Add(resendFor)
+	l.open.remove(j)
+	l.perform(now, l.worker.Drop(id))
+	l.freeScratch(j)
+	j.releaseExitLogs(0)
+	if j.archived {
+		return // it was only loaded again
+	}
+	l.Logger.Info("job ended", "job", id, "how", fact.Kind, "why", fact.Text)
+	l.broadcast(j, fact.Kind)
+	if fact.Freed && fact.By == l.id { // some nodes have only the job's inputs, and would not hear of its end
+		l.Group.Run(l.Replicas.Space.ReclaimAll)
+	}
+	if fact.Freed {
+		l.DiskFull()
+	}
+
+	// The commit and the settlement verified these copies at some time after the job was created.
+	copies := fact.Copies
+	if commit := j.plan.Ledger.Fact(protocol.Committed); commit != nil && (fact.Kind != protocol.Final || commit.Copies < copies) {
+		copies = commit.Copies
+	}
+	if j.hasLogs {
+		copies = min(copies, protocol.IntermediateCopies)
+	}
+	age := max(0, l.Cluster.Clock.Now().Sub(m.Created))
+	l.Repair.Track(l.endedGroup(id, j.home, m.Copies, copies, now.Add(-age)))
+}
+
+// endedGroup describes an ended job to repair. Only the job's own region restores its copies.
+func (d *deps) endedGroup(id protocol.CID, home string, want, copies int, since time.Time) scheduler.RepairGroup {
+	g := scheduler.RepairGroup{Key: string(id), Copies: copies, Since: since}
+	if d.Cluster.IsLocal(home) {
+		g.Want, g.Ledger = want, true
+	}
+	return g
+}
+
+// broadcast sends the facts of one kind to every node that works on a job.
+func (l *loop) broadcast(j *job, kind protocol.FactKind) {
+	facts := j.plan.Ledger.Stated(kind)
+	for _, to := range l.Cluster.Others(j.coordinator.Involved()) {
+		l.send(to, &protocol.Done{Job: j.plan.Job, Facts: facts})
+	}
+}
+
+// evict moves the least recently used ended jobs from memory to the archive.
+func (l *loop) evict(now time.Time) {
+	for len(l.jobs)-len(l.open.byID) > maxEndedJobs && l.evictOldest(now, evictAfter) {
+	}
+}
+
+// evictOldest evicts one ended job that has been unused for idle, and reports whether it could.
+func (l *loop) evictOldest(now time.Time, idle time.Duration) bool {
+	var oldest *job
+	for _, j := range l.jobs {
+		evictable := j.ended && len(j.unwritten) == 0 && now.Sub(j.used) >= idle
+		if evictable && (oldest == nil || j.used.Before(oldest.used)) {
+			oldest = j
+		}
+	}
+	if oldest == nil || !l.writer.archiveJob(oldest) {
+		return false
+	}
+	l.remove(oldest.plan.Job)
+	return true
+}
+
+func (l *loop) remove(id protocol.CID) {
+	if j := l.jobs[id]; j != nil {
+		l.freeScratch(j)
+		j.releaseExitLogs(0)
+		l.open.remove(j)
+	}
+	delete(l.jobs, id)
+	l.manifests.Delete(id)
+}

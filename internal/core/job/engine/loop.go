@@ -1,0 +1,375 @@
+package engine
+
+import (
+	"context"
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/meshnode/meshnode/internal/core/data/replica"
+	"github.com/meshnode/meshnode/internal/core/job/executor"
+	"github.com/meshnode/meshnode/internal/core/job/service"
+	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/scheduler"
+)
+
+const (
+	// tickEvery is the loop's resolution of time while it is busy, and idleTickEvery while it is not.
+	tickEvery     = 25 * time.Millisecond
+	idleTickEvery = time.Second
+	// calmTickEvery applies while the node only runs long tasks, which it knows after calmAfter ticks without an
+	// event. By then it has recalled their spans.
+	calmTickEvery = protocol.PingEvery / 2
+	calmAfter     = 3
+	// refreshEvery is how old the loop's view of the members may get while jobs run.
+	refreshEvery = time.Second
+	// locateEvery is how often an acting coordinator looks up the holders of its job's inputs.
+	locateEvery = 10 * time.Second
+	// suspendedAfter is the gap between two steps that shows that the machine was suspended. By then,
+	// other nodes have closed their connections. A shorter gap means that the node is merely busy.
+	suspendedAfter = 5 * time.Second
+)
+
+// loop owns the state machines and the jobs in memory. Only the goroutine in run may call its methods
+// and those of its parts. Other goroutines use the eventQueue, or methods such as askTime that post to it.
+type loop struct {
+	*deps
+	*eventQueue
+
+	askingTime sync.Map // peer.ID -> true while a request for its time is in flight
+
+	worker     *scheduler.Worker
+	courier    *scheduler.Courier
+	clock      *scheduler.Clock
+	reconciler *scheduler.Reconciler
+
+	jobs    map[protocol.CID]*job
+	open    openJobs
+	granted map[uint64]chan struct{}            // by the call slots that are waiting
+	seated  map[jobTask]context.CancelCauseFunc // of the ranks in RunSeat
+	inbox   []protocol.Message                  // from this node to itself
+
+	reopened chan struct{} // wakes enforceRemovals
+
+	members     memberView
+	loans       loans
+	dispatcher  dispatcher
+	heartbeater heartbeater
+	spans       spanRunner
+	writer      ledgerWriter
+
+	awake   time.Time // when the node started or last woke
+	stepped time.Time // the wall-clock time of the last step
+	full    string    // why the disk was full at the last tick, or ""
+}
+
+func newLoop(d *deps) *loop {
+	l := &loop{
+		deps: d, eventQueue: newEventQueue(), awake: time.Now(),
+		worker:  scheduler.NewWorkerWith(d.Cluster.Capabilities(), newRand()),
+		courier: scheduler.NewCourier(rand.Uint64() >> 1), clock: scheduler.NewClock(), reconciler: scheduler.NewReconciler(d.id),
+		jobs: map[protocol.CID]*job{}, open: newOpenJobs(), reopened: make(chan struct{}, 1),
+		granted: map[uint64]chan struct{}{}, seated: map[jobTask]context.CancelCauseFunc{},
+	}
+	l.loans = loans{loop: l, workers: map[peer.ID]*borrowed{}}
+	l.members = memberView{deps: d, open: &l.open}
+	l.dispatcher = dispatcher{deps: d, loop: l}
+	l.heartbeater = heartbeater{deps: d, loop: l}
+	l.writer = ledgerWriter{deps: d}
+	l.spans = spanRunner{deps: d, loop: l, running: map[jobTask]*startedTask{}}
+	l.spans.replicas = &service.Host{}
+	l.spans.executor = executor.New(executor.Config{
+		Cluster: d.Cluster, Store: d.Store, Replicas: d.Replicas, Runner: d.Runner, Memos: d.Memos,
+		Reporter: &l.spans, Group: d.Group, Logger: d.Logger, Lies: d.Lies,
+	})
+	for _, entry := range d.archive.Entries() {
+		if d.Cluster.IsLocal(entry.Region) {
+			l.reconciler.Set(entry.Job, entry.Copies, entry.Version)
+			l.reconciler.SetVoidable(entry.Job, entry.Voidable)
+		}
+	}
+	return l
+}
+
+func newRand() *rand.Rand { return rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64())) }
+
+// background runs work outside the loop, and then the function that it returns inside.
+func (l *loop) background(work func(ctx context.Context) (then func(now time.Time))) {
+	l.Group.Run(func(ctx context.Context) { l.post(ctx, work(ctx)) })
+}
+
+func (l *loop) run(ctx context.Context) {
+	defer close(l.done)
+	timer := time.NewTimer(0)
+	defer timer.Stop()
+	changed, interval, quietTicks := l.Cluster.Changed(), tickEvery, 0
+	for {
+		select {
+		case <-ctx.Done():
+			l.shutDown()
+			return
+		case f := <-l.events:
+			f(l.now())
+			l.flushInbox(time.Now())
+			quietTicks = 0
+			if interval != tickEvery && l.busy() { // f has started something that needs ticks
+				interval = tickEvery
+				timer.Reset(interval)
+			}
+			continue
+		case <-changed:
+			changed = l.Cluster.Changed()
+			l.members.refreshed = (time.Time{})
+			if len(l.open.byID) > 0 {
+				l.refresh(l.now())
+			}
+		case <-timer.C:
+		}
+		l.tick(l.now())
+		quietTicks++
+		interval = l.tickInterval(quietTicks)
+		timer.Reset(interval)
+	}
+}
+
+// tickInterval returns the time until the next tick, given the number of ticks since the last event.
+func (l *loop) tickInterval(quietTicks int) time.Duration {
+	switch {
+	case !l.busy():
+		return idleTickEvery
+	case quietTicks >= calmAfter && l.onlyRuns():
+		return calmTickEvery
+	}
+	return tickEvery
+}
+
+// onlyRuns reports whether the node has nothing to decide until one of its tasks ends.
+func (l *loop) onlyRuns() bool {
+	running, _ := l.worker.Load()
+	mayTakeMore := running < l.Cluster.Capabilities().Cores
+	if mayTakeMore || l.messagesPending() || l.worker.Waiting() {
+		return false
+	}
+	for j := range l.open.all() {
+		if j.coordinator.Acting() {
+			return false
+		}
+	}
+	return true
+}
+
+// shutDown cancels the running tasks, and archives the ended jobs so that the next start need not
+// load them.
+func (l *loop) shutDown() {
+	for _, t := range l.spans.running {
+		t.cancel(nil)
+	}
+	for _, cancel := range l.seated {
+		cancel(nil)
+	}
+	for _, j := range l.jobs {
+		if j.ended {
+			l.writer.archiveJob(j)
+		}
+	}
+}
+
+// now returns the time of the next step. If the machine was suspended since the last one, it first
+// tells the worker and the coordinators.
+func (l *loop) now() time.Time {
+	if l.AwaitWake != nil {
+		l.AwaitWake(l.Group.Context())
+	}
+
+	now, before := time.Now(), l.stepped
+	l.stepped = now.Round(0) // the monotonic clock stops during a suspend
+	if slept := l.stepped.Sub(before); !before.IsZero() && slept >= suspendedAfter {
+		l.awake = now
+		l.open.version++
+		l.worker.Woke(now, slept)
+		for j := range l.open.all() {
+			l.perform(now, j.coordinator.Woke(now))
+		}
+	}
+	return now
+}
+
+// busy reports whether a timeout may expire soon.
+func (l *loop) busy() bool {
+	return l.needsTicks() || l.messagesPending() || l.worker.Waiting()
+}
+
+func (l *loop) messagesPending() bool {
+	return l.dispatcher.acks.Pending() || l.courier.Waiting() > 0
+}
+
+// tick does everything that is due.
+func (l *loop) tick(now time.Time) {
+	l.clock.SetOwn(l.Cluster.Clock.Error())
+	l.checkDisk(now)
+	active := len(l.open.byID) > 0
+	var unlocated []*job
+	for j := range l.open.due(now) {
+		l.tickIfDue(now, j)
+		slower := l.open.slowness(j)
+		if now.Sub(j.announced) >= slower*protocol.DigestEvery {
+			j.announced = now
+			l.announce(j)
+		}
+		if j.coordinator.Acting() && !j.awaitsCommit && now.Sub(j.located) >= slower*locateEvery {
+			unlocated = append(unlocated, j)
+		}
+	}
+	l.locateInputs(now, unlocated)
+	if active || l.worker.Waiting() {
+		l.perform(now, l.worker.Tick(now, l.id, l.members.nodes, l.Cluster.Capabilities()))
+	}
+	l.resend(now)
+	if now.Sub(l.heartbeater.sent) >= protocol.PingEvery {
+		l.heartbeater.sent = now
+		l.heartbeater.sendAll(now)
+		l.heartbeater.announceLoad()
+		l.evict(now)
+	}
+	if active {
+		l.refreshIfStale(now)
+		l.loans.borrow(now)
+	}
+	l.dispatcher.acks.Flush(now, l.send)
+	l.flushInbox(now)
+}
+
+// tickIfDue is tickJob for the periodic ticks.
+func (l *loop) tickIfDue(now time.Time, j *job) {
+	if now.Before(j.coordinator.RestsUntil()) && !j.viewIsOld {
+		return
+	}
+	if j.coordinator.Resting() && (j.coordinator.Acting() || j.viewIsOld) {
+		l.reassign(now, j)
+	}
+	l.tickJob(now, j)
+}
+
+// tickJob lets a job's coordinator act.
+func (l *loop) tickJob(now time.Time, j *job) {
+	l.perform(now, j.coordinator.Tick(now))
+	l.open.update(j)
+}
+
+// resend repeats the unacknowledged records. Their jobs count as used, because an eviction would drop
+// the records.
+func (l *loop) resend(now time.Time) {
+	l.perform(now, l.courier.Tick(now, func(id protocol.CID) []peer.ID {
+		to := l.Cluster.Others(l.coordinatorsOf(id))
+		if len(to) > 0 {
+			l.jobs[id].used = now
+		}
+		return to
+	}))
+}
+
+// checkDisk tells the worker whether the disk has room, and if so writes the records that it
+// refused earlier.
+func (l *loop) checkDisk(now time.Time) {
+	full := l.diskFull()
+	switch {
+	case full != "" && l.full == "":
+		l.Logger.Warn("this node takes no work and no copies until there is room", "why", full)
+		l.DiskFull()
+	case full == "" && l.full != "":
+		l.Logger.Warn("there is room again: this node takes work and copies")
+	}
+	l.full = full
+	l.perform(now, l.worker.SetRoom(full))
+	if full == "" {
+		l.writer.retry(l.jobs)
+	}
+}
+
+// locateInputs finds the nodes that hold all inputs of each job. It uses one query, because many
+// open jobs may read the same inputs.
+func (l *loop) locateInputs(now time.Time, jobs []*job) {
+	jobs = slices.DeleteFunc(jobs, func(j *job) bool {
+		if len(j.plan.Manifest.Stored) > 0 {
+			l.locateSplits(now, j)
+		}
+		return len(j.plan.Manifest.Stored) > 0
+	})
+	if len(jobs) == 0 {
+		return
+	}
+	inputs := make([][]protocol.CID, len(jobs))
+	for i, j := range jobs {
+		j.located, inputs[i] = now, j.plan.Manifest.Closure()
+	}
+	roots := slices.Compact(slices.Sorted(slices.Values(slices.Concat(inputs...))))
+	l.background(func(ctx context.Context) func(time.Time) {
+		holders := l.Replicas.Find(ctx, replica.Query{Roots: roots})
+		return func(time.Time) {
+			for i, j := range jobs {
+				j.coordinator.SetSources(holders.OfAll(inputs[i]))
+			}
+		}
+	})
+}
+
+// locateSplits finds the holders of each split of a job with stored inputs. The longer that takes, the
+// later it is repeated.
+func (l *loop) locateSplits(began time.Time, j *job) {
+	const restFactor = 20
+	m := j.plan.Manifest
+	j.located = m.RunUntil // not before this lookup has ended
+	l.background(func(ctx context.Context) func(time.Time) {
+		splits := l.Replicas.JobInputs.FindSplits(ctx, m)
+		return func(now time.Time) {
+			j.located = now.Add(restFactor * now.Sub(began))
+			j.coordinator.SetSplits(splits)
+		}
+	})
+}
+
+// refresh tells the coordinator of each open job which nodes are alive and how loaded they are. A job that rests
+// learns of new loads only before its ticks.
+func (l *loop) refresh(now time.Time) {
+	jobs := l.open.active
+	if l.members.refresh(now, l.loans.current(now)) {
+		jobs = l.open.all
+	}
+	if len(l.open.byID) > 0 {
+		l.Cluster.DiscoverLater(l.members.nodes)
+	}
+	for j := range jobs() {
+		l.reassign(now, j)
+	}
+}
+
+func (l *loop) refreshIfStale(now time.Time) {
+	if now.Sub(l.members.refreshed) >= refreshEvery {
+		l.refresh(now)
+	}
+}
+
+func (l *loop) load() (running, queued int) {
+	running, queued = l.worker.Load()
+	return running + l.worker.CallSlots(), queued
+}
+
+func (l *loop) send(to peer.ID, m protocol.Message) {
+	if to == l.id {
+		l.inbox = append(l.inbox, m)
+		return
+	}
+	l.Cluster.Wire.Send(to, m)
+}
+
+// flushInbox handles the messages that this node has sent to itself.
+func (l *loop) flushInbox(now time.Time) {
+	for len(l.inbox) > 0 {
+		m := l.inbox[0]
+		l.inbox = l.inbox[1:]
+		l.dispatcher.handle(now, l.id, m)
+	}
+}

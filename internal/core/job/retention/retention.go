@@ -1,0 +1,390 @@
+// Package retention defines which data a job needs, and for how long.
+//
+// It derives the answer from the job's manifest and its ledger on disk, so an ended job need not be
+// in memory. Repair, drain and garbage collection all use this one definition. All methods are safe
+// for concurrent use.
+package retention
+
+import (
+	"context"
+	"log/slog"
+	"slices"
+	"time"
+
+	"github.com/meshnode/meshnode/internal/core/data/replica"
+	"github.com/meshnode/meshnode/internal/core/job/ledger"
+	"github.com/meshnode/meshnode/internal/core/net/cluster"
+	"github.com/meshnode/meshnode/internal/core/net/mesh/view"
+	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/scheduler"
+	"github.com/meshnode/meshnode/storage"
+)
+
+// Engine gives access to the jobs of a node; see engine.Engine.
+type Engine interface {
+	IDs() ([]protocol.CID, error)
+	Summary(ctx context.Context, job protocol.CID) *ledger.Summary
+	SyncLedger(ctx context.Context, job protocol.CID)
+	ApplyRemoval(ctx context.Context, job protocol.CID, fact protocol.Signed) error
+}
+
+// Policy implements repair.Jobs and repair.Retention. Every exported field is required.
+type Policy struct {
+	Engine
+	Cluster  *cluster.Cluster
+	Store    *storage.Store
+	Ledgers  *ledger.Store
+	Replicas *replica.Service
+	Logger   *slog.Logger
+	// Lookup asks other nodes for the state of a job; see client.Client.
+	Lookup func(ctx context.Context, job protocol.CID) (protocol.JobState, error)
+
+	reported droppedRuns
+}
+
+// manifest returns a job's manifest, or nil if it is not on this node.
+func (p *Policy) manifest(ctx context.Context, job protocol.CID) *protocol.Manifest {
+	doc, err := p.Store.Get(ctx, job)
+	if err != nil {
+		return nil
+	}
+	m, err := protocol.OpenManifest(doc)
+	if err != nil {
+		return nil
+	}
+	return m
+}
+
+// Items implements repair.Jobs.
+func (p *Policy) Items(ctx context.Context, job protocol.CID) (needed []scheduler.Item, obsolete []protocol.CID, err error) {
+	records, dropped, err := p.readLedger(ctx, job)
+	if err != nil {
+		return nil, nil, err
+	}
+	j := jobData{id: job, manifest: p.manifest(ctx, job), records: records, summary: p.Summary(ctx, job), now: p.Cluster.Clock.Now()}
+	j.dropped = dropped
+	_, j.untrusted = p.byResult(j.manifest, records)
+	_, released := p.Ledgers.Released(job)
+	j.released = released || isFreed(j.summary)
+	if j.manifest != nil {
+		j.tables, _ = replica.TableBlocks(ctx, p.Store, j.manifest) // a node without a table has nothing of it to keep
+		j.local = p.Cluster.IsLocal(j.manifest.Region)
+		j.expired = scheduler.LifeOf(j.manifest, p.Cluster.Clock.Now()) >= scheduler.Expired
+	}
+	needed, obsolete = j.items()
+	return needed, obsolete, ctx.Err()
+}
+
+// jobData is what a node knows about a job.
+type jobData struct {
+	id        protocol.CID
+	manifest  *protocol.Manifest // nil if only receipts have arrived, along with copies
+	tables    []protocol.CID     // the blocks of its shallow split tables
+	records   ledger.Batch
+	dropped   ledger.Batch          // the records of a schedule's dropped runs
+	summary   *ledger.Summary       // nil while the job is open
+	untrusted map[protocol.CID]bool // the results that no node accepts a copy of
+	local     bool                  // the job belongs to this region
+	expired   bool
+	released  bool // its inputs may go
+	now       time.Time
+}
+
+// uncommitted reports whether the job has started early and was not committed. Its inputs then have no
+// copies to repair.
+func (j jobData) uncommitted() bool {
+	return j.manifest.Early && !slices.ContainsFunc(j.records.Facts, func(f ledger.Fact) bool { return f.Body.Kind == protocol.Committed })
+}
+
+// hasAllParts reports whether every part of the job's result has been computed. The link is then better
+// spent on those than on the results that they were computed from.
+func (j jobData) hasAllParts() bool {
+	data, done := scheduler.DataStage(j.manifest), map[protocol.Key]bool{}
+	for _, r := range j.records.Receipts {
+		if r.Body.Task.Stage == data {
+			done[r.Body.Task] = true
+		}
+	}
+	return len(done) == j.manifest.Stages[data].Tasks
+}
+
+// items returns the job's desired state. If a root has several uses, the first one that is added
+// counts, so the most important go first.
+func (j jobData) items() (needed []scheduler.Item, obsolete []protocol.CID) {
+	seen := map[protocol.CID]bool{}
+	add := func(item scheduler.Item, roots ...protocol.CID) {
+		for _, item.Root = range roots {
+			switch {
+			case seen[item.Root]:
+			case item.Job != "" && j.untrusted[item.Root]:
+			case item.Copies == 0 || j.expired || j.summary.Removed():
+				obsolete = append(obsolete, item.Root)
+			default:
+				needed = append(needed, item)
+			}
+			seen[item.Root] = true
+		}
+	}
+	m := j.manifest
+	if m == nil {
+		for _, r := range j.records.Receipts {
+			add(scheduler.Item{Job: j.id, Copies: protocol.IntermediateCopies}, r.Body.Result)
+		}
+		return needed, obsolete
+	}
+
+	if j.summary != nil && j.local && !j.expired {
+		needed = append(needed, scheduler.Item{Root: j.id, Kind: scheduler.ItemLedger, Copies: m.Copies, Primary: true, Ranked: true})
+		if o := j.summary.Outcome; o != nil {
+			result := scheduler.Item{Job: j.id, Copies: m.Copies, Primary: true, Written: j.summary.State.Finished}
+			add(result, o.Parts...)
+			result.Kind = scheduler.ItemBlock
+			add(result, o.Joins...)
+		}
+	}
+	// The data stage produces the parts of the result. Later stages only link them, so their results
+	// are held as single blocks, unless one is identical to a part.
+	data := scheduler.DataStage(m)
+	hasResult := j.summary == nil || j.summary.End == protocol.Final || keepsFinished(m, j.summary)
+	results := func(item scheduler.Item, stages func(stage int) bool) {
+		for _, r := range j.records.Receipts {
+			if stages(r.Body.Task.Stage) {
+				add(item, r.Body.Result)
+			}
+		}
+	}
+	if hasResult {
+		results(scheduler.Item{Job: j.id, Copies: m.Copies}, func(stage int) bool { return stage == data })
+		results(scheduler.Item{Job: j.id, Copies: m.Copies, Kind: scheduler.ItemBlock}, func(stage int) bool { return stage > data })
+	}
+	add(scheduler.Item{Copies: m.Copies, Until: m.KeepUntil, Kind: scheduler.ItemBlock}, j.id)
+	if m.Record.Defined() {
+		add(scheduler.Item{Copies: m.Copies, Until: m.KeepUntil}, m.Record)
+	}
+	if !j.released && !j.uncommitted() {
+		add(scheduler.Item{Copies: m.Copies, Until: m.InputsUntil(j.now)}, m.Bundle()...)
+		add(scheduler.Item{Copies: m.Copies, Until: m.InputsUntil(j.now), Kind: scheduler.ItemBlock}, j.tables...)
+		for _, in := range m.Stored {
+			if !in.Spread { // pieces have leases of their own
+				add(scheduler.Item{Copies: in.Copies, Until: m.InputsUntil(j.now)}, in.Root)
+			}
+		}
+	}
+	intermediate := min(protocol.IntermediateCopies, m.Copies)
+	logsUntil := m.KeepUntil
+	if m.Traits().Retention == protocol.KeepLatest { // a lease must not outlast its run by a year
+		logsUntil = m.InputsUntil(j.now)
+	}
+	add(scheduler.Item{Copies: intermediate, Until: logsUntil}, j.records.Logs()...)
+	if j.summary != nil || j.hasAllParts() {
+		intermediate = 0
+	}
+	results(scheduler.Item{Job: j.id, Copies: intermediate}, func(int) bool { return true })
+	if j.uncommitted() { // only the commit copies the inputs, which may be local files that have changed since
+		add(scheduler.Item{}, m.Closure()...)
+	}
+	for _, r := range j.dropped.Receipts {
+		add(scheduler.Item{}, r.Body.Result)
+	}
+	add(scheduler.Item{}, j.dropped.Logs()...)
+	setWritten(needed, m)
+	return needed, obsolete
+}
+
+// setWritten dates the items that have no time of their own. Only a job's stored inputs are older than the job.
+func setWritten(items []scheduler.Item, m *protocol.Manifest) {
+	stored := map[protocol.CID]bool{}
+	for _, in := range m.Stored {
+		stored[in.Root] = true
+	}
+	for i, item := range items {
+		if item.Written.IsZero() && !stored[item.Root] {
+			items[i].Written = m.Created
+		}
+	}
+}
+
+// keepsFinished reports whether a job that fails or is canceled keeps the results of its finished tasks.
+// Scripts and items are costly, and a retry computes only the others. A job that may reopen needs them too.
+func keepsFinished(m *protocol.Manifest, s *ledger.Summary) bool {
+	return m.Items > 0 || m.Traits().Retention != protocol.KeepNone || mayReopen(s)
+}
+
+// mayReopen reports whether a job has ended in a way that another node's success or live run would void.
+func mayReopen(s *ledger.Summary) bool { return s != nil && s.State.Voidable && !isFreed(s) }
+
+// Keep implements repair.Retention. Until a job is released, this node keeps its inputs and all its
+// results. After that, it keeps only the job's outcome and record; but see keepsFinished. Of a removed job
+// only the manifest stays, without which its ledger could not be loaded. Intermediate results go as soon as
+// the job has ended, because they may take the space that the copies of its result need.
+func (p *Policy) Keep(ctx context.Context, job protocol.CID, kept *storage.Kept) error {
+	summary := p.Summary(ctx, job)
+	if summary.Removed() {
+		kept.Alone = append(kept.Alone, job)
+		return nil
+	}
+	records, _, err := p.readLedger(ctx, job)
+	kept.Alone = append(kept.Alone, job)
+	kept.Roots = append(kept.Roots, records.Logs()...)
+	outcome, released := p.Ledgers.Released(job)
+	released = released || isFreed(summary)
+	kept.Roots = append(kept.Roots, outcome.Parts...)
+	kept.Alone = append(kept.Alone, outcome.Joins...)
+	m := p.manifest(ctx, job)
+	switch {
+	case m != nil && !released:
+		tables, _ := replica.TableBlocks(ctx, p.Store, m) // as in Items
+		kept.Roots = append(kept.Roots, m.Bundle()...)    // leases keep the stored inputs
+		kept.Alone = append(kept.Alone, tables...)
+	case m != nil && m.Record.Defined():
+		kept.Roots = append(kept.Roots, m.Record)
+	}
+	retryable := m != nil && keepsFinished(m, summary)
+	awaitsRetry := retryable && len(outcome.Parts) == 0
+	keepsRuns := m != nil && m.Traits().Retention == protocol.KeepLatest
+	keepsResults := outcome.Memoized || awaitsRetry || keepsRuns
+	if released && !keepsResults {
+		kept.Roots = append(kept.Roots, rivalResults(m, records, outcome)...)
+		return err
+	}
+	firstStage := 0
+	reusesResults := m == nil || m.Policy.Memo || retryable
+	if summary != nil && !reusesResults {
+		firstStage = scheduler.DataStage(m)
+	}
+	for _, r := range records.Receipts {
+		if r.Body.Task.Stage >= firstStage {
+			kept.Roots = append(kept.Roots, r.Body.Result)
+		}
+	}
+	return err
+}
+
+// rivalResults returns the results of the runs that have lost against those in a job's outcome. Users can still
+// fetch their files.
+func rivalResults(m *protocol.Manifest, records ledger.Batch, outcome ledger.Outcome) (results []protocol.CID) {
+	if m == nil || !m.Merges() || len(outcome.Parts) == 0 {
+		return nil
+	}
+	counts := make(map[protocol.CID]bool, len(outcome.Parts))
+	for _, part := range outcome.Parts {
+		counts[part] = true
+	}
+	for _, r := range records.Receipts {
+		if r.Body.Task.Stage == m.DataStage() && !counts[r.Body.Result] {
+			results = append(results, r.Body.Result)
+		}
+	}
+	return results
+}
+
+// isFreed reports whether a job has failed for lack of space, and keeps no inputs or results.
+func isFreed(s *ledger.Summary) bool { return s != nil && s.State.Freed }
+
+// Release implements repair.Retention (rules R3 and R4).
+func (p *Policy) Release(ctx context.Context) {
+	p.applyRemovals(ctx)
+	jobs, _ := p.IDs() // the collection that follows reports the error
+	for _, job := range jobs {
+		if _, released := p.Ledgers.Released(job); released {
+			continue
+		}
+		s, m := p.Summary(ctx, job), p.manifest(ctx, job)
+		keepsNothing := s.Removed() || isFreed(s)
+		if s == nil || m == nil || keepsNothing || awaitsReopening(m, s, p.Cluster.Clock.Now()) {
+			continue
+		}
+		for _, outcome := range p.outcomes(ctx, s) {
+			if !failedLongAgo(m, s, p.Cluster.Clock.Now()) && !p.mayRelease(ctx, m, s, outcome) {
+				continue
+			}
+			outcome.Memoized = m.Policy.Memo
+			if err := p.Ledgers.Release(job, outcome); err != nil {
+				p.Logger.Warn("failed to record the release of a job's inputs", "job", job, "error", err)
+			}
+			break
+		}
+	}
+}
+
+// awaitsReopening reports whether a final job with failed tasks keeps its inputs, for as long as a failed job would.
+func awaitsReopening(m *protocol.Manifest, s *ledger.Summary, now time.Time) bool {
+	if s.End != protocol.Final || !mayReopen(s) {
+		return false
+	}
+	return scheduler.LifeOf(m, now) == scheduler.Running && now.Sub(s.State.Finished) <= protocol.KeepFor
+}
+
+// failedLongAgo reports whether a job of scripts has been failed for protocol.KeepFor. Other failed
+// jobs keep their inputs until their deadline, but that of a script is usually a year away.
+func failedLongAgo(m *protocol.Manifest, s *ledger.Summary, now time.Time) bool {
+	return m.Traits().Scripts && s.End == protocol.Failed && now.Sub(s.State.Finished) > protocol.KeepFor
+}
+
+// outcomes returns what an ended job's result may consist of. A node that did not coordinate the job
+// knows only the root, which is either the only part or links the parts.
+func (p *Policy) outcomes(ctx context.Context, s *ledger.Summary) []ledger.Outcome {
+	switch {
+	case s.Outcome != nil:
+		return []ledger.Outcome{*s.Outcome}
+	case s.End != protocol.Final:
+		return []ledger.Outcome{{}}
+	}
+	root := s.State.Root
+	out := []ledger.Outcome{{Parts: []protocol.CID{root}}}
+	data, err := p.Replicas.Reader(ctx, root).Get(ctx, root)
+	if err != nil {
+		return out
+	}
+	if links, err := storage.Links(root, data); err == nil && len(links) > 0 && len(links) < protocol.MaxRoots {
+		slices.Sort(links)
+		out = append(out, ledger.Outcome{Parts: slices.Compact(links), Joins: []protocol.CID{root}})
+	}
+	return out
+}
+
+// mayRelease verifies that enough members hold an outcome.
+func (p *Policy) mayRelease(ctx context.Context, m *protocol.Manifest, s *ledger.Summary, o ledger.Outcome) bool {
+	alive := p.Cluster.Alive()
+	var members []scheduler.Member
+	for _, member := range p.Cluster.Members() {
+		members = append(members, scheduler.Member{
+			ID: member.ID, Alive: slices.Contains(alive, member.ID), Seen: member.LastSeen, Left: member.State == view.StateLeft,
+			NoStore: !p.Cluster.HasRole(member.ID, protocol.RoleStore),
+		})
+	}
+	r := scheduler.NewReleaseOf(time.Now(), p.Cluster.Clock.Now(), m, s.End, o.Parts, o.Joins, members)
+	if p.Cluster.Wire.Drive(ctx, r, p.Replicas.Asker(replica.Placement{Job: s.State.Job})) != nil {
+		return false
+	}
+	if r.Failed() != "" {
+		p.Logger.Debug("keeping the inputs of an ended job", "job", s.State.Job, "why", r.Failed())
+	}
+	return r.Failed() == ""
+}
+
+// MarkIntermediate implements repair.Retention. It adds what the tasks of known jobs produced, and
+// removes the jobs' inputs and results, which users know about. Anything that cannot be read is
+// treated as a user's file.
+func (p *Policy) MarkIntermediate(ctx context.Context, intermediate map[protocol.CID]bool) {
+	var visible []protocol.CID
+	jobs, _ := p.IDs()
+	for _, job := range jobs {
+		records, _ := p.Ledgers.Read(ctx, job)
+		for _, r := range records.Receipts {
+			intermediate[r.Body.Result] = true
+		}
+		for _, log := range records.Logs() {
+			intermediate[log] = true
+		}
+		for _, f := range records.Facts {
+			visible = append(visible, f.Body.Root)
+		}
+		if m := p.manifest(ctx, job); m != nil {
+			visible = append(visible, m.Closure()...)
+		}
+	}
+	for _, c := range visible {
+		delete(intermediate, c)
+	}
+}

@@ -1,0 +1,171 @@
+// Package runnable answers which members can run some work, and refuses a job that none could. It keeps no state.
+package runnable
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/base/cause"
+	"github.com/meshnode/meshnode/internal/base/lifetime"
+	"github.com/meshnode/meshnode/internal/core/job/candidate"
+	"github.com/meshnode/meshnode/internal/core/net/cluster"
+	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/scheduler"
+)
+
+// capableWait is how long a coordinator waits for members that have just started to report their
+// capabilities, before it concludes that none can run a job.
+const capableWait = time.Second
+
+// Lender reports whether another region has a worker that meets some needs.
+type Lender func(protocol.Needs) bool
+
+// Members returns the members of this region, online or not, and unless ownRegion is set those of the others. It
+// also returns the regions that did not respond.
+func Members(ctx context.Context, c *cluster.Cluster, ownRegion bool) (members []candidate.Member, silent []string) {
+	var peers []api.Peer
+	if ownRegion {
+		peers = c.Peers()
+	} else {
+		peers, silent = c.AllPeers(ctx)
+	}
+
+	known := map[peer.ID]scheduler.Node{}
+	for _, n := range slices.Concat(c.Absent(), c.Nodes()) {
+		known[n.ID] = n
+	}
+	members = candidate.FromPeers(peers)
+	for i := range members {
+		m := &members[i]
+		if n, isKnown := known[m.Peer.ID]; isKnown && !m.Node.Guest {
+			m.Node = n
+		} else if roles := c.Roles(m.Peer.ID); len(roles) > 0 {
+			m.Node.NoWork = !slices.Contains(roles, protocol.RoleWork)
+		}
+	}
+	return members, silent
+}
+
+// Candidates says for each member whether it can run a command. It fails with api.ErrInput.
+func Candidates(ctx context.Context, c *cluster.Cluster, q api.CandidateQuery) (api.Candidates, error) {
+	if q.Ranks.Nodes < 0 {
+		return api.Candidates{}, fmt.Errorf("%w: the number of nodes for ranks must not be negative", api.ErrInput)
+	}
+	if !q.Require.Needs().Bounded() {
+		return api.Candidates{}, fmt.Errorf("%w: a requirement is out of bounds", api.ErrInput)
+	}
+	members, silent := Members(ctx, c, q.OwnRegion)
+	return api.Candidates{Members: candidate.Answer(members, q), Silent: append([]string{}, silent...)}, ctx.Err()
+}
+
+// Check fails with api.ErrNoCapableNode unless a member, in any region, can run each stage. That member may be busy,
+// and if the job waits for nodes also offline.
+// A verified job needs its quorum of such nodes in this region, and a job with ranks one for each rank.
+func Check(ctx context.Context, c *cluster.Cluster, m *protocol.Manifest, lends Lender) error {
+	for deadline := time.Now().Add(capableWait); ; {
+		nodes := c.Nodes()
+		c.DiscoverLater(nodes)
+		nodes = append(nodes, c.Absent()...)
+		var blocked []int
+		for stage := range m.Stages {
+			needs := scheduler.NeedsOf(m, stage)
+			if len(nodes)-len(unable(m, nodes, needs)) < max(m.Policy.Quorum(), needs.Ranks) {
+				blocked = append(blocked, stage)
+			}
+		}
+		if len(blocked) == 0 {
+			return nil
+		}
+		if time.Now().After(deadline) {
+			if m.Policy.Verifies() || m.Ranks.Nodes > 0 {
+				return errTooFewNodes(m, nodes, blocked[0])
+			}
+			return checkRemotely(ctx, c, m, nodes, blocked, lends)
+		}
+		if !lifetime.Sleep(ctx, 100*time.Millisecond) {
+			return ctx.Err()
+		}
+	}
+}
+
+// unable returns the nodes for which a task of a job would not wait.
+func unable(m *protocol.Manifest, nodes []scheduler.Node, needs protocol.Needs) []scheduler.Node {
+	return slices.DeleteFunc(slices.Clone(nodes), func(n scheduler.Node) bool {
+		obstacle := n.Assess(needs).Obstacle
+		if obstacle == protocol.ObstacleOffline {
+			return m.Policy.WaitForNode
+		}
+		return obstacle.Passes()
+	})
+}
+
+// reasons lists a few of the nodes, each with the reason that it does not run a task.
+func reasons(nodes []scheduler.Node, needs protocol.Needs) string {
+	return scheduler.Reasons(nodes, func(n *scheduler.Node) string { return n.Assess(needs).Reason })
+}
+
+// errTooFewNodes reports that too few nodes can run a stage of a job that is verified or has ranks.
+func errTooFewNodes(m *protocol.Manifest, nodes []scheduler.Node, stage int) error {
+	needs := scheduler.NeedsOf(m, stage)
+	others, why := unable(m, nodes, needs), "start more nodes"
+	if len(others) > 0 {
+		why = reasons(others, needs)
+	}
+	detail := fmt.Sprintf("stage %q needs %d different nodes to verify its results, but only %d can run it: %s",
+		m.Stages[stage].Name, m.Policy.Quorum(), len(nodes)-len(others), why)
+	if needs.Ranks > 0 {
+		detail = fmt.Sprintf("the script needs %d nodes at once, but only %d can run it: %s", needs.Ranks, len(nodes)-len(others), why)
+	}
+	return protocol.WithLacks(cause.WithDetail(api.ErrNoCapableNode, detail), scheduler.Lacks(others, m, stage)...)
+}
+
+// checkRemotely fails unless other regions can run the stages that no local node can. A region knows its members
+// best, but lends none that is paused or offline, and in an earlier release none that is full.
+func checkRemotely(ctx context.Context, c *cluster.Cluster, m *protocol.Manifest, local []scheduler.Node, stages []int, lends Lender) error {
+	for _, stage := range stages {
+		needs, nodes := scheduler.NeedsOf(m, stage), local
+		var silent []string
+		if mayLeave := len(m.Stages[stage].Steps) > 0; mayLeave {
+			if lends(needs) {
+				continue
+			}
+			var remote []scheduler.Node
+			remote, silent = remoteNodes(ctx, c)
+			if len(unable(m, remote, needs)) < len(remote) {
+				continue
+			}
+			nodes = slices.Concat(local, remote)
+		}
+
+		why := reasons(nodes, needs)
+		if len(silent) > 0 {
+			why += "; these regions did not respond: " + strings.Join(silent, ", ")
+		}
+		if largest := scheduler.LargestOffer(nodes, needs); largest != "" {
+			why += "; " + largest
+		}
+		err := cause.WithDetail(api.ErrNoCapableNode, fmt.Sprintf("stage %q: %s", m.Stages[stage].Name, why))
+		return protocol.WithLacks(err, scheduler.Lacks(nodes, m, stage)...)
+	}
+	return nil
+}
+
+// remoteNodes returns the members of other regions, and the regions that did not respond.
+func remoteNodes(ctx context.Context, c *cluster.Cluster) (nodes []scheduler.Node, silent []string) {
+	if len(c.RegionContacts()) == 0 {
+		return nil, nil
+	}
+	members, silent := Members(ctx, c, false)
+	for _, m := range members {
+		if m.Node.Guest {
+			nodes = append(nodes, m.Node)
+		}
+	}
+	return nodes, silent
+}

@@ -1,0 +1,291 @@
+// Package submit turns a job spec into a signed manifest and hands it to the job's coordinators.
+//
+// It stores the job's programs and inputs, divides the inputs into splits, and replicates all of it,
+// so that the job no longer needs the submitter. An attached job starts before that, and
+// EarlyJobs keeps its inputs meanwhile. All methods are safe for concurrent use.
+package submit
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/base/lifetime"
+	"github.com/meshnode/meshnode/internal/base/quantity"
+	"github.com/meshnode/meshnode/internal/core/data/content"
+	"github.com/meshnode/meshnode/internal/core/data/replica"
+	"github.com/meshnode/meshnode/internal/core/net/cluster"
+	"github.com/meshnode/meshnode/internal/core/net/rpc"
+	"github.com/meshnode/meshnode/internal/core/task/secret"
+	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/scheduler"
+	"github.com/meshnode/meshnode/storage"
+)
+
+const (
+	// maxAttempts bounds the attempts to reach a job's coordinators, which may change meanwhile.
+	maxAttempts = 6
+	retryDelay  = 300 * time.Millisecond
+)
+
+// FileImporter stores local files; see content.Service.
+type FileImporter interface {
+	Import(ctx context.Context, hold *storage.Hold, path string, progress api.Progress) (storage.Imported, error)
+}
+
+// Service submits and plans jobs. Every field is required.
+type Service struct {
+	Cluster  *cluster.Cluster
+	Store    *storage.Store
+	Replicas *replica.Service
+	Content  *content.Service
+	Secrets  *secret.Store
+	// Glob returns the files of the shared tree that a pattern selects.
+	Glob func(ctx context.Context, pattern string) ([]api.FileInfo, error)
+	Stat StatFunc // finds the directories that jobs mount
+	// JobState returns the state of a job; see client.Client.
+	JobState func(context.Context, protocol.CID) (protocol.JobState, error)
+	// Runnable fails with api.ErrNoCapableNode if no live node can run one of a job's stages.
+	Runnable  func(context.Context, *protocol.Manifest) error
+	EarlyJobs *EarlyJobs
+	Scratch   string // a directory for temporary files
+	Logger    *slog.Logger
+
+	// Features set these. Without them, jobs with modules or with Parquet inputs are refused.
+	PrepareModule ModulePreparer
+	CutParquet    ParquetCutter
+}
+
+// A ModulePreparer checks the WebAssembly module at a path, and returns that path. It compiles a Go source file to the
+// path compiled instead.
+type ModulePreparer func(ctx context.Context, path, compiled string) (module string, err error)
+
+// Submit submits a job. It fails with api.ErrInput, api.ErrNoCapableNode and api.ErrOldMembers. If it fails after
+// the job was sent, it also returns the ID, because the job may have started.
+func (s *Service) Submit(ctx context.Context, spec api.JobSpec, progress api.Progress) (_ protocol.CID, err error) {
+	hold := s.Store.Hold() // until other nodes have the imported files
+	release := hold.Release
+	b := s.newBuilder(hold, &spec, progress)
+	defer func() {
+		release()
+		s.Content.CloseAll([]*content.Upload{b.upload}, b.imported, err)
+	}()
+	m, doc, err := b.build(ctx)
+	if err != nil {
+		return "", err
+	}
+	if !m.Early {
+		if err := hold.Snapshot(ctx); err != nil {
+			return "", fmt.Errorf("storing the job's inputs: %w", err)
+		}
+		return s.deliver(ctx, m, doc)
+	}
+	if err := s.checkRunnable(ctx, m); err != nil {
+		return "", err
+	}
+	release = func() {}
+	return protocol.JobID(doc), s.EarlyJobs.start(ctx, m, doc, b)
+}
+
+// checkRunnable makes the check that the coordinators leave out for a job that is early or waits for
+// nodes.
+func (s *Service) checkRunnable(ctx context.Context, m *protocol.Manifest) error {
+	s.Cluster.Discover(ctx)
+	if err := s.Runnable(ctx, m); err != nil {
+		return s.Cluster.ExplainBuilds(err, funcsOf(m))
+	}
+	return nil
+}
+
+// deliver stores a signed manifest and hands it to the job's coordinators.
+func (s *Service) deliver(ctx context.Context, m *protocol.Manifest, doc []byte) (protocol.CID, error) {
+	id := protocol.JobID(doc)
+	defer s.Replicas.Writes.Mark(id)(nil) // a holder also needs every member's word that the job does not exist
+	if m.Policy.WaitForNode {
+		if err := s.checkRunnable(ctx, m); err != nil {
+			return "", err
+		}
+	}
+	if err := s.Store.Put(ctx, id, doc); err != nil {
+		return "", fmt.Errorf("storing the manifest: %w", err)
+	}
+	for attempt := 1; ; attempt++ {
+		err := commit(ctx, s.Cluster, s.Replicas, m, doc)
+		switch {
+		case errors.Is(err, api.ErrNoCapableNode):
+			return id, s.Cluster.ExplainBuilds(err, funcsOf(m))
+		case err == nil || ctx.Err() != nil || attempt == maxAttempts:
+			return id, err
+		}
+		s.Logger.Info("retrying a submission", "job", id, "error", err)
+		if !lifetime.Sleep(ctx, retryDelay) {
+			return id, ctx.Err()
+		}
+	}
+}
+
+// commit replicates a job's inputs, or inlines them if they are small, and asks the coordinators in
+// rank order to commit the job. If one is slow it also asks the next: a second commit is harmless.
+// Relays are workers that have fetched the inputs.
+func commit(ctx context.Context, c *cluster.Cluster, replicas *replica.Service, m *protocol.Manifest, doc []byte, relays ...peer.ID) error {
+	if len(c.Storing()) == 0 {
+		return errNoCoordinator(c)
+	}
+	key := ""
+	inline, small := replicas.Inline(ctx, m.Bundle())
+	if !small {
+		key = placementKey(m)
+	}
+	inputCopies, err := replicas.JobInputs.Place(ctx, protocol.JobID(doc), m, key, m.InputsUntil(m.Created), relays...)
+	if err != nil {
+		return fmt.Errorf("copying the job's inputs to other nodes: %w", err)
+	}
+	if m.Early && m.Traits().Scripts && isIsolated(c) { // the others may finish it, and would never get its files
+		return errors.New("the nodes that should hold the job's files are out of reach")
+	}
+
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	q, candidates := &protocol.Submit{Manifest: doc, Sent: inline, InputCopies: inputCopies}, m.Copies+replica.MaxHoldFailures
+	h := scheduler.NewHedge(1, c.PortableCoordinators().Stewards(protocol.JobID(doc), candidates, c.Readers(m, c.Storing())), candidates)
+	err = c.Wire.Drive(ctx, rpc.Hedged{Hedge: h}, func(ctx context.Context, a scheduler.Ask) (scheduler.Reply, error) {
+		answer, err := rpc.Ask(ctx, c.Wire, a.To, protocol.SubmitCall, q, rpc.HoldWait)
+		if refusal := noCapableNode(answer); refusal != nil { // the others would say the same
+			cancel(refusal)
+		}
+		return rpc.ReplyOf(answer), err
+	})
+	switch {
+	case err == nil && len(h.Did()) > 0:
+		return nil
+	case ctx.Err() != nil:
+		return context.Cause(ctx)
+	}
+	if h.Why() == "" { // none was left to ask
+		return errNoCoordinator(c)
+	}
+	return fmt.Errorf("no steward accepted the job: %s", h.Why())
+}
+
+// maxNamed bounds the nodes that an error names.
+const maxNamed = 5
+
+// errNoCoordinator reports that no live member can coordinate a job.
+func errNoCoordinator(c *cluster.Cluster) error {
+	var offline []string
+	for _, m := range c.NotAlive() {
+		if c.HasRole(m.ID, protocol.RoleStore) {
+			offline = append(offline, cmp.Or(m.Name, m.ID.String()))
+		}
+	}
+	if len(offline) == 0 {
+		return errors.New("no online node can coordinate the job; start a node that has the role store and is not drained, and try again")
+	}
+	slices.Sort(offline)
+	return fmt.Errorf("the nodes that can coordinate the job are offline (%s); start one or check this node's network, and try again",
+		quantity.JoinUpTo(offline, ", ", maxNamed))
+}
+
+// isIsolated reports whether this node has lost all other storing nodes, or as a portable one all stationary ones.
+func isIsolated(c *cluster.Cluster) bool {
+	isAlone := len(c.Others(c.Storing())) == 0 && len(c.NotAlive()) > 0
+	return isAlone || c.CutOff()
+}
+
+// noCapableNode returns an api.ErrNoCapableNode if a coordinator refused a job because no node can run
+// it. Coordinators of earlier releases say so only in the text of their error. The answer may be nil.
+func noCapableNode(a *protocol.SubmitAnswer) error {
+	if a == nil {
+		return nil
+	}
+	why, worded := strings.CutPrefix(a.Error, api.ErrNoCapableNode.Error()+": ")
+	if !a.NoCapableNode && !worded {
+		return nil
+	}
+	err := fmt.Errorf("%w: %s", api.ErrNoCapableNode, why)
+	if a.Unmet == nil {
+		return err
+	}
+	return protocol.WithLacks(err, a.Unmet.Lacks...)
+}
+
+// placementKey returns the key that ranks the nodes for a job's inputs. The same input goes to the same
+// nodes. A file set has a new root in every run but mostly old blocks, so it follows its submitter.
+func placementKey(m *protocol.Manifest) string {
+	if slices.ContainsFunc(m.Stages[0].Steps, func(p protocol.Program) bool { return p.Errands }) {
+		return string(m.Submitter)
+	}
+	return string(m.Bundle()[0])
+}
+
+// bind names the nodes of a job that only some may run: those that can read its secrets, and those
+// that may start its tasks if these run at most once.
+func (s *Service) bind(ctx context.Context, hold *storage.Hold, m *protocol.Manifest, secrets secret.Contents) (err error) {
+	if !secrets.IsEmpty() {
+		err = s.seal(ctx, hold, m, secrets)
+	}
+	if err == nil && m.Policy.Once {
+		err = s.chooseWorkers(ctx, m)
+	}
+	return err
+}
+
+// chooseWorkers names the nodes, and their current boots, that may run the tasks of a job whose
+// tasks start at most once. It fails with api.ErrNoCapableNode.
+func (s *Service) chooseWorkers(ctx context.Context, m *protocol.Manifest) error {
+	whyNot := func(n *scheduler.Node) string {
+		for stage := range m.Stages {
+			if why := n.Can(scheduler.NeedsOf(m, stage)); why != "" {
+				return why
+			}
+		}
+		if n.Boot == 0 {
+			return "it has not reported its capabilities yet"
+		}
+		return ""
+	}
+	s.Cluster.Probe(ctx, s.Cluster.Alive(), cluster.DiscoverWait)
+	nodes, needs := s.Cluster.Nodes(), m.Require.Needs()
+	if m.Access.Shell {
+		nodes = s.preferFree(nodes, needs, whyNot)
+	}
+	anyActive := slices.ContainsFunc(nodes, func(n scheduler.Node) bool { return !n.Paused && whyNot(&n) == "" })
+	for _, n := range nodes {
+		if whyNot(&n) != "" || n.Paused && anyActive {
+			continue
+		}
+		if len(m.Chosen) < protocol.MaxChosen {
+			slots := min(max(1, n.Fits(needs, protocol.Usage{})), protocol.MaxCores)
+			m.Chosen = append(m.Chosen, protocol.Chosen{ID: n.ID, Boot: n.Boot, Slots: slots})
+		}
+	}
+	if len(m.Chosen) > 0 {
+		return nil
+	}
+	err := fmt.Errorf("%w: none can run all of its programs: %s", api.ErrNoCapableNode, scheduler.Reasons(nodes, whyNot))
+	err = protocol.WithLacks(err, scheduler.Lacks(nodes, m)...)
+	if largest := scheduler.LargestOffer(nodes, needs); largest != "" {
+		err = fmt.Errorf("%w; %s", err, largest)
+	}
+	return s.Cluster.ExplainBuilds(err, funcsOf(m))
+}
+
+// funcsOf returns the Go functions that a job calls.
+func funcsOf(m *protocol.Manifest) (out []string) {
+	for i := range m.Stages {
+		for _, p := range m.Stages[i].Programs() {
+			if p.Kind == protocol.Func && !slices.Contains(out, p.Func) {
+				out = append(out, p.Func)
+			}
+		}
+	}
+	return out
+}

@@ -1,0 +1,122 @@
+package cluster_test
+
+import (
+	"context"
+	"testing"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/meshnode/meshnode/internal/core/net/cluster/clustertest"
+	"github.com/meshnode/meshnode/internal/core/net/mesh/datadir"
+	"github.com/meshnode/meshnode/internal/core/net/mesh/mark"
+	"github.com/meshnode/meshnode/protocol"
+)
+
+func TestLiveMemberWithoutMarksSuspendsCoordinatorRanking(t *testing.T) {
+	clustertest.Run(t, func(t *testing.T) {
+		mesh := clustertest.New(t, clustertest.Config{Members: 3, Portable: map[int]bool{1: true}, Unaware: map[int]bool{2: true}})
+		time.Sleep(time.Second) // the members identify each other
+		c := mesh.Member(0).Cluster
+		for _, n := range c.Nodes() {
+			if n.Portable != (n.ID == mesh.ID(1)) || n.RanksAlike != (n.ID == mesh.ID(2)) {
+				t.Errorf("%s: portable %v, ranks alike %v", n.Has.Name, n.Portable, n.RanksAlike)
+			}
+		}
+		if got := c.PortableCoordinators(); got != nil {
+			t.Errorf("these rank last: %v", got)
+		}
+
+		mesh.Kill(2)
+		if got := c.PortableCoordinators(); len(got) != 1 || !got[mesh.ID(1)] {
+			t.Errorf("without the unaware member, these rank last: %v", got)
+		}
+	})
+}
+
+func TestMissingLeavesOutDrainedMembers(t *testing.T) {
+	clustertest.Run(t, func(t *testing.T) {
+		mesh := clustertest.New(t, clustertest.Config{Members: 4, Portable: map[int]bool{1: true}})
+		mesh.SetRoles(1, protocol.RoleWork)
+		mesh.Member(2).Cluster.Marks().SetDrained(true)
+		mesh.Kill(1)
+		mesh.Kill(2)
+
+		missing := mesh.Restart(0).Cluster.Missing()
+		if len(missing) != 1 || missing[0].ID != mesh.ID(1) {
+			t.Fatalf("missing are %+v", missing)
+		}
+		if n := missing[0]; !n.Offline || !n.Portable || !n.NoStore || n.NoWork || n.Has.Cores != 2 {
+			t.Errorf("the missing member is %+v", n)
+		}
+	})
+}
+
+// TestOfflineMemberHoldsBackHolderRanking also checks that the ranking outlasts a restart and a later member
+// of an earlier release.
+func TestOfflineMemberHoldsBackHolderRanking(t *testing.T) {
+	clustertest.Run(t, func(t *testing.T) {
+		unaware := map[int]bool{2: true, 3: true}
+		mesh := clustertest.New(t, clustertest.Config{
+			Members: 3, Portable: map[int]bool{1: true}, Unaware: unaware,
+			Setup: func(m *clustertest.Member) {
+				if !unaware[m.Index] {
+					m.Run(func(ctx context.Context) {
+						time.Sleep(time.Second) // the other members start
+						m.Cluster.BeginRanking(ctx)
+					})
+				}
+			},
+		})
+		mesh.Kill(2)
+		time.Sleep(time.Minute)
+		c := mesh.Member(0).Cluster
+		if got := c.Stores().Unaware; c.HolderRanking().Portables != nil || len(got) != 1 || got[0] != mesh.ID(2) {
+			t.Fatalf("the ranking is %v, and these are unaware: %v", c.HolderRanking(), got)
+		}
+
+		unaware[2] = false
+		mesh.Restart(2)
+		time.Sleep(2 * time.Second)
+		late := mesh.Add()
+		got := mesh.Restart(0).Cluster.HolderRanking()
+		if len(got.Portables) != 2 || !got.Portables[mesh.ID(1)] || len(got.Unaware) != 1 || !got.Unaware[late.ID] {
+			t.Errorf("the ranking is %v", got)
+		}
+
+		mesh.SetRoles(0, protocol.RoleWork)
+		mesh.SetRoles(2, protocol.RoleWork)
+		if got := mesh.Member(1).Cluster.HolderRanking(); got.Portables != nil {
+			t.Errorf("without a stationary storing member, the ranking is %v", got)
+		}
+	})
+}
+
+// TestBeginRankingWaitsWhileItCannotSign has a second node with the same key, so that the first stops signing
+// marks. Virtual time would never pass if BeginRanking did not block.
+func TestBeginRankingWaitsWhileItCannotSign(t *testing.T) {
+	clustertest.Run(t, func(t *testing.T) {
+		m := clustertest.New(t, clustertest.Config{Members: 2, Portable: map[int]bool{1: true}}).Member(1)
+		marks := m.Cluster.Marks()
+		twin, err := mark.Load(mark.Config{
+			Dir: datadir.Dir(t.TempDir()), Key: m.Cluster.Key(), Self: marks.Of(m.ID), Logger: m.Logger,
+			IsMember: func(peer.ID) bool { return true }, Changed: func(bool) {},
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		for range 5 {
+			for _, drained := range []bool{false, true, false, true} {
+				twin.SetDrained(drained)
+			}
+			marks.Add(twin.MissingFrom(nil))
+		}
+
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		m.Cluster.BeginRanking(ctx)
+		if ctx.Err() == nil || marks.Of(m.ID).RanksHolders {
+			t.Errorf("it returned with %v, and the mark is %+v", ctx.Err(), marks.Of(m.ID))
+		}
+	})
+}

@@ -1,0 +1,142 @@
+package cluster
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/meshnode/meshnode/internal/base/lifetime"
+	"github.com/meshnode/meshnode/internal/core/net/rpc"
+	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/scheduler"
+)
+
+// stationaryWait is how long a write waits for the first report of a stationary node. A placement waits as long
+// for a silent one.
+const stationaryWait = 30 * time.Second
+
+// space is what a member last reported about its store.
+type space struct {
+	protocol.StoreSpace // zero if its release does not report it
+	boot                uint64
+}
+
+func (c *Cluster) observeSpace(id peer.ID, a *protocol.HeldAnswer) {
+	c.spaces.Store(id, space{*cmp.Or(a.Space, &protocol.StoreSpace{}), a.Boot})
+}
+
+// spaceOf returns a member's last report, which may be from an earlier boot.
+func (c *Cluster) spaceOf(id peer.ID) space {
+	known, _ := c.spaces.Load(id)
+	s, _ := known.(space)
+	return s
+}
+
+// Space asks the storing members for their free space. For one that does not respond, it returns the last
+// report. For one of an earlier release, only Free is set.
+func (c *Cluster) Space(ctx context.Context) map[peer.ID]protocol.StoreSpace {
+	c.Probe(ctx, c.Storing(), rpc.CallWait)
+	out := map[peer.ID]protocol.StoreSpace{}
+	for id, free := range c.GossipedFree() {
+		out[id] = cmp.Or(c.spaceOf(id).StoreSpace, protocol.StoreSpace{Free: free})
+	}
+	return out
+}
+
+// GossipedFree returns the free bytes of the storing members according to their load reports, which are a
+// few seconds old. It is 0 for a member that has not reported yet.
+func (c *Cluster) GossipedFree() map[peer.ID]int64 {
+	out, storing := map[peer.ID]int64{}, c.Storing()
+	for _, m := range c.Members() {
+		if slices.Contains(storing, m.ID) {
+			out[m.ID] = m.Load.FreeDisk
+		}
+	}
+	return out
+}
+
+// Capacities returns the capacities of the live members that can keep segments. It first asks those that
+// have not reported theirs since they started.
+func (c *Cluster) Capacities(ctx context.Context) scheduler.Capacities {
+	var unknown []peer.ID
+	nodes := c.Nodes()
+	for _, n := range nodes {
+		if known := c.spaceOf(n.ID); known.boot != n.Boot && !n.NoStore {
+			unknown = append(unknown, n.ID)
+		}
+	}
+	c.Probe(ctx, unknown, rpc.CallWait)
+	out := scheduler.Capacities{}
+	for _, n := range nodes {
+		out[n.ID] = c.spaceOf(n.ID).Capacity
+	}
+	return out
+}
+
+// AwaitCapacities is like Capacities, but waits until n storing members have reported theirs, or all have. A
+// slow member then delays a write instead of reducing its copies. It also waits up to stationaryWait while there
+// are SilentStationary nodes.
+func (c *Cluster) AwaitCapacities(ctx context.Context, n int) scheduler.Capacities {
+	deadline := time.Now().Add(stationaryWait)
+	for {
+		capacities, known, silent := c.Capacities(ctx), 0, false
+		for _, id := range c.Storing() {
+			if capacities[id] > 0 {
+				known++
+			} else if _, reported := c.spaces.Load(id); !reported {
+				silent = true
+			}
+		}
+		awaitsMembers := known < n && silent
+		awaitsStationary := len(c.SilentStationary(capacities)) > 0 && time.Now().Before(deadline)
+		if !awaitsMembers && !awaitsStationary {
+			return capacities
+		}
+		if !lifetime.Sleep(ctx, rpc.CallWait/10) {
+			return capacities
+		}
+	}
+}
+
+// SilentStationary returns the live stationary storing nodes if portable ones rank last, and none of the former
+// has a capacity. Segments would then go only to portable nodes.
+func (c *Cluster) SilentStationary(capacities scheduler.Capacities) []peer.ID {
+	portables := c.HolderRanking().Portables
+	if len(portables) == 0 {
+		return nil
+	}
+	stationary := portables.Stationary(c.Storing())
+	if slices.ContainsFunc(stationary, func(id peer.ID) bool { return capacities[id] > 0 }) {
+		return nil
+	}
+	return stationary
+}
+
+// WithoutSegments returns the names of the storing members whose release cannot keep segments. That
+// includes the offline ones that this node has met.
+func (c *Cluster) WithoutSegments(ctx context.Context) (names []string) {
+	capacities := c.Capacities(ctx)
+	for _, m := range slices.Concat(c.Members(), c.Away()) {
+		capacity, live := capacities[m.ID]
+		_, reported := c.spaces.Load(m.ID)
+		last, met := c.known.get(m.ID)
+		old := met && !last.Segments
+		if live {
+			old = reported && capacity == 0
+		}
+		if old && c.HasRole(m.ID, protocol.RoleStore) {
+			names = append(names, m.Name)
+		}
+	}
+	slices.Sort(names)
+	return names
+}
+
+// keepsSegments reports whether a member's release can keep segments, or could when it was last online.
+func (c *Cluster) keepsSegments(id peer.ID) bool {
+	last, _ := c.known.get(id)
+	return c.Wire.Has(id, protocol.FeatureSegments) || last.Segments && !c.Connected(id)
+}

@@ -1,0 +1,302 @@
+// Package callhost connects package calls to a node. It runs the workers of other nodes' sessions in
+// this node's slots, and opens this node's own sessions on the mesh.
+//
+// All methods are safe for concurrent use.
+package callhost
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"log/slog"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"sync"
+	"sync/atomic"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/base/lifetime"
+	"github.com/meshnode/meshnode/internal/core/data/replica"
+	"github.com/meshnode/meshnode/internal/core/job/engine"
+	"github.com/meshnode/meshnode/internal/core/job/submit"
+	"github.com/meshnode/meshnode/internal/core/net/cluster"
+	"github.com/meshnode/meshnode/internal/core/net/pipes"
+	"github.com/meshnode/meshnode/internal/core/pool/calls"
+	"github.com/meshnode/meshnode/internal/core/task"
+	"github.com/meshnode/meshnode/internal/core/task/secret"
+	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/scheduler"
+	"github.com/meshnode/meshnode/storage"
+)
+
+const (
+	// maxStreams bounds the call streams and sessions of a node. Each stream is a worker that is
+	// running or waiting for a slot.
+	maxStreams = 1024
+	// insideVar tells a worker the ID of its slot; see api.CallSpec.Inside.
+	insideVar = "MESHNODE_INSIDE"
+	// insideTask is the value of insideVar in a job's task, which cannot lend its slot.
+	insideTask = "task"
+)
+
+// Config holds the dependencies of a Host. Every field is required.
+type Config struct {
+	Cluster  *cluster.Cluster
+	Store    *storage.Store
+	Replicas *replica.Service
+	Importer submit.FileImporter
+	Runner   *task.Runner
+	Secrets  *secret.Store
+	NewSlot  func(caller scheduler.Caller, immediate bool) *engine.Slot
+	Group    *lifetime.Group
+	Logger   *slog.Logger
+	Dir      string          // the node's directory, in which workers find its socket
+	Stat     submit.StatFunc // finds the directories that workers mount
+}
+
+// Commands runs the workers that are no Go functions.
+type Commands interface {
+	StartWorker(context.Context, Worker) (calls.Program, error)
+	// ConfinementOf returns that of the command which has made a request, unless the node's owner has made it.
+	ConfinementOf(context.Context) (_ protocol.Confinement, confined bool)
+}
+
+// Worker describes a command that is about to answer calls.
+type Worker struct {
+	From     peer.ID
+	IsLocal  bool // From is this node
+	Engage   *protocol.Engage
+	Grant    task.Grant
+	Env      []string       // the variables that describe the node and the slot
+	Blocks   storage.Getter // reads the program's files
+	Observer calls.Observer
+}
+
+// Host runs and opens call sessions. It implements calls.Host.
+type Host struct {
+	// Commands is set before the node starts, if that offers to run any.
+	Commands Commands
+
+	cfg       Config
+	endpoint  *pipes.Endpoint
+	processes atomic.Int64 // see Processes
+	pools     poolList
+
+	mu      sync.Mutex
+	streams int
+	slots   map[uint64]*engine.Slot // of running workers, by ID
+	engaged map[peer.ID]int         // this node's workers on each node, which load reports show late
+}
+
+// New returns a Host and registers its stream handler.
+func New(cfg Config) *Host {
+	h := &Host{cfg: cfg, slots: map[uint64]*engine.Slot{}, engaged: map[peer.ID]int{}}
+	protocols := pipes.Protocols{Resumable: protocol.PoolProtocol2, Plain: protocol.PoolProtocol}
+	h.endpoint = pipes.Listen(cfg.Cluster, cfg.Group, protocols, h.serve)
+	return h
+}
+
+// serve runs a worker for another node, for as long as its stream lasts.
+func (h *Host) serve(s pipes.Stream) {
+	leave, ok := h.enter()
+	if !ok {
+		s.Abort()
+		return
+	}
+	defer leave()
+	ctx := h.cfg.Group.Context()
+	if err := calls.Serve(ctx, s, s.Peer(), h); err != nil && ctx.Err() == nil {
+		h.cfg.Logger.Debug("a call stream has ended", "peer", s.Peer(), "error", err)
+	}
+	_ = s.Close() // the last message must still arrive
+}
+
+// Processes returns the number of processes that run on this node. A process is the single worker of a
+// session with api.CallSpec.Process.
+func (h *Host) Processes() int { return int(h.processes.Load()) }
+
+// countProcess counts a process until ctx is canceled.
+func (h *Host) countProcess(ctx context.Context) {
+	h.processes.Add(1)
+	context.AfterFunc(ctx, func() { h.processes.Add(-1) })
+}
+
+// enter counts a stream or a session. It fails if there are too many, or if the node is stopping.
+func (h *Host) enter() (leave func(), ok bool) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.streams >= maxStreams {
+		h.cfg.Cluster.Refuse(api.RefusedFlood)
+		return nil, false
+	}
+	leaveGroup, ok := h.cfg.Group.Enter()
+	if !ok {
+		return nil, false
+	}
+	h.streams++
+	return func() {
+		defer leaveGroup()
+		h.mu.Lock()
+		defer h.mu.Unlock()
+		h.streams--
+	}, true
+}
+
+// spawn runs f in a goroutine, unless enter fails.
+func (h *Host) spawn(f func()) bool {
+	leave, ok := h.enter()
+	if ok {
+		go func() {
+			defer leave()
+			f()
+		}()
+	}
+	return ok
+}
+
+// Slot implements calls.Host.
+func (h *Host) Slot(c scheduler.Caller, immediate bool) calls.Slot {
+	return h.cfg.NewSlot(c, immediate)
+}
+
+// Lease implements calls.Host.
+func (h *Host) Lease(from peer.ID, e *protocol.Engage, slot calls.Slot) (calls.Lease, error) {
+	if !calls.NeedsLease(e.Reserve) && e.Memory <= 0 {
+		return nil, nil
+	}
+	if err := h.admit(from, e); err != nil {
+		return nil, err
+	}
+	needs := e.Reserve.Needs()
+	needs.Memory = max(needs.Memory, e.Memory)
+	return slot.(*engine.Slot).NewLease(needs), nil
+}
+
+// admit returns a *calls.RefusedError if this node will not run a worker for a peer.
+func (h *Host) admit(from peer.ID, e *protocol.Engage) error {
+	c := h.cfg.Cluster
+	self := scheduler.Node{ID: c.ID(), Has: c.Capabilities(), Draining: c.Leaving(), NoWork: !c.HasRole(c.ID(), protocol.RoleWork)}
+	self.NoSubmit = !c.HasRole(c.ID(), protocol.RoleSubmit)
+	if why := self.Can(withConfinement(needsOf(&e.Program, e.Reserve), e.Confinement)); why != "" {
+		return &calls.RefusedError{Text: why}
+	}
+	if len(e.Reserve.Mounts) == 0 && slices.Contains(e.Reserve.Labels, protocol.LabelMounts) {
+		return &calls.RefusedError{Text: "the caller's node runs an earlier release, and dropped the pool's mounts; update that node"}
+	}
+	if from != c.ID() && !c.HasRole(from, protocol.RoleSubmit) { // open has checked this node's own sessions
+		return &calls.RefusedError{Text: "the caller's membership lacks the role submit"}
+	}
+	return nil
+}
+
+// Start implements calls.Host.
+func (h *Host) Start(ctx context.Context, from peer.ID, e *protocol.Engage, granted calls.Slot, to calls.Observer) (calls.Program, error) {
+	c := h.cfg.Cluster
+	if err := h.admit(from, e); err != nil {
+		return nil, err
+	}
+	slot := granted.(*engine.Slot)
+	grant := slot.Grant()
+	h.register(ctx, slot)
+	if e.Now {
+		h.countProcess(ctx)
+	}
+	if e.Program.Kind == protocol.Func {
+		return &funcWorker{runner: h.cfg.Runner, node: c.ID(),
+			ctx: calls.WithLender(task.WithGPUs(ctx, grant.GPUs), slot.Lend), name: e.Program.Func, to: to}, nil
+	}
+	if h.Commands == nil {
+		return nil, &calls.RefusedError{Text: "it runs only Go functions"}
+	}
+	return h.Commands.StartWorker(ctx, Worker{
+		From: from, IsLocal: from == c.ID(), Engage: e, Grant: grant, Env: h.environment(slot, e),
+		Blocks: h.cfg.Replicas.Getter(from), Observer: to,
+	})
+}
+
+// register lets a worker's own sessions find its slot, until ctx is canceled.
+func (h *Host) register(ctx context.Context, slot *engine.Slot) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.slots[slot.ID()] = slot
+	context.AfterFunc(ctx, func() {
+		h.mu.Lock()
+		defer h.mu.Unlock()
+		delete(h.slots, slot.ID())
+	})
+}
+
+func (h *Host) environment(slot *engine.Slot, e *protocol.Engage) []string {
+	dir, err := filepath.Abs(h.cfg.Dir)
+	if err != nil {
+		dir = h.cfg.Dir
+	}
+	return []string{
+		"MESHNODE_DIR=" + dir,
+		"MESHNODE_NODE=" + h.cfg.Cluster.Name(),
+		"MESHNODE_WORKER_MEMORY=" + strconv.FormatInt(h.memoryShare(e), 10),
+		insideVar + "=" + strconv.FormatUint(slot.ID(), 10),
+	}
+}
+
+// memoryShare returns the bytes that a worker can use even when all other slots are busy.
+func (h *Host) memoryShare(e *protocol.Engage) int64 {
+	if reserved := max(e.Reserve.Memory, e.Memory); reserved > 0 {
+		return reserved
+	}
+	has := h.cfg.Cluster.Capabilities()
+	return has.Memory / int64(max(1, has.Cores)) * int64(max(1, e.Reserve.Cores))
+}
+
+// needsOf returns what a node must offer to run a worker.
+func needsOf(p *protocol.Program, reserve protocol.Require) protocol.Needs {
+	needs := reserve.Needs()
+	needs.Kinds = []protocol.ProgramKind{p.Kind}
+	if p.Kind == protocol.Func {
+		needs.Funcs = []string{p.Func}
+	}
+	return needs
+}
+
+// funcWorker answers calls with a Go function of this program. It implements calls.Program.
+type funcWorker struct {
+	runner *task.Runner
+	node   peer.ID
+	ctx    context.Context // for the function, because the methods of a calls.Program take none
+	name   string
+	to     calls.Observer
+}
+
+// Call implements calls.Program. An error of the function is a reply.
+func (w *funcWorker) Call(call []byte) ([]byte, error) {
+	b := &calls.Batch{Node: w.node, Call: call}
+	var log bytes.Buffer
+	found, err := w.runner.Invoke(calls.WithBatch(w.ctx, b), w.name, &log)
+	if w.ctx.Err() != nil {
+		return nil, w.ctx.Err()
+	}
+	if log.Len() > 0 {
+		w.to.Logged(log.Bytes())
+	}
+	switch {
+	case !found:
+		return nil, fmt.Errorf("there is no function %q", w.name)
+	case err == nil && b.Reply == nil:
+		err = fmt.Errorf("the function %q cannot answer calls, because MapFunc did not make it", w.name)
+	case err == nil:
+		return b.Reply, nil
+	}
+	return calls.Marshal(calls.Values[int]{Error: err.Error()})
+}
+
+// Message implements calls.Program. Functions receive no messages.
+func (w *funcWorker) Message([]byte) {}
+
+// Ended implements calls.Program. A function never exits before its session ends.
+func (w *funcWorker) Ended() <-chan struct{} { return nil }
+
+// Close implements calls.Program.
+func (w *funcWorker) Close() error { return w.ctx.Err() }

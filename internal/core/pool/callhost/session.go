@@ -1,0 +1,302 @@
+package callhost
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"net"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/base/lifetime"
+	"github.com/meshnode/meshnode/internal/core/job/engine"
+	"github.com/meshnode/meshnode/internal/core/job/submit"
+	"github.com/meshnode/meshnode/internal/core/net/cluster"
+	"github.com/meshnode/meshnode/internal/core/net/mesh/view"
+	"github.com/meshnode/meshnode/internal/core/net/pipes"
+	"github.com/meshnode/meshnode/internal/core/pool/calls"
+	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/scheduler"
+	"github.com/meshnode/meshnode/storage"
+)
+
+// Open opens a session, which lasts until ctx is canceled or the session is closed. It fails with
+// api.ErrInput and api.ErrNoCapableNode.
+func (h *Host) Open(ctx context.Context, spec api.CallSpec, to calls.Listener) (*calls.Session, error) {
+	switch err := cmp.Or(ctx.Err(), h.cfg.Group.Err()); {
+	case err != nil:
+		return nil, fmt.Errorf("opening a session of calls: %w", err)
+	case (spec.Command == "") == (spec.Func == "") || to == nil:
+		return nil, fmt.Errorf("%w: a session needs a listener, and either a command or a function", api.ErrInput)
+	case spec.Commands && !spec.Process:
+		return nil, fmt.Errorf("%w: a session of commands must be a process", api.ErrInput)
+	case spec.Func != "" && len(spec.Reserve.Mounts) > 0:
+		return nil, fmt.Errorf("%w: only commands can use a mount, and a function runs inside its node", api.ErrInput)
+	case spec.Workers < 0:
+		return nil, fmt.Errorf("%w: the number of workers must not be negative", api.ErrInput)
+	case spec.Here:
+		spec.Node = h.cfg.Cluster.ID().String()
+	}
+	spec.Reserve = spec.Reserve.WithMountLabel()
+	spec.Once = spec.Once || spec.Reserve.WritesTree() // a second run of a slow call would write the same files
+	if err := submit.CheckRequire(spec.Reserve); err != nil {
+		return nil, err
+	}
+	if err := submit.FindMounts(ctx, h.cfg.Stat, spec.Reserve.Mounts); err != nil {
+		return nil, err
+	}
+	hold := h.cfg.Store.Hold() // keeps the files while other nodes may fetch them
+	s, err := h.open(ctx, hold, spec, to)
+	if err != nil {
+		hold.Release()
+		return nil, err
+	}
+	if !h.spawn(func() {
+		defer hold.Release()
+		defer h.listPool(s, spec)()
+		if !lifetime.Await(h.cfg.Group.Context(), s.Ended()) {
+			s.Close()
+		}
+	}) {
+		s.Close()
+		hold.Release()
+		return nil, fmt.Errorf("opening a session of calls: %w", context.Canceled)
+	}
+	return s, nil
+}
+
+func (h *Host) open(ctx context.Context, hold *storage.Hold, spec api.CallSpec, to calls.Listener) (*calls.Session, error) {
+	inside, err := h.callerSlot(spec.Inside)
+	if err != nil {
+		return nil, err
+	}
+	secrets, err := h.secrets(spec)
+	if err != nil {
+		return nil, err
+	}
+	confinement, err := h.confinementOf(ctx, spec)
+	if err != nil {
+		return nil, err
+	}
+	if c := h.cfg.Cluster; !c.HasRole(c.ID(), protocol.RoleSubmit) {
+		// Nested work belongs to the submitter of its parent. Other nodes could not verify that, so it stays here.
+		nested := spec.Inside != "" || confinement.Tenant != ""
+		if !nested || !allows(spec.Node, c.Name(), c.ID()) {
+			return nil, fmt.Errorf("%w: this node's membership lacks the role submit", api.ErrNoCapableNode)
+		}
+		spec.Node = c.ID().String()
+	}
+	program, err := h.program(ctx, hold, spec)
+	if err != nil {
+		return nil, err
+	}
+	m := &sessionMesh{host: h, cluster: h.cfg.Cluster, only: spec.Node, needs: needsOf(program, spec.Reserve),
+		leases: calls.NeedsLease(spec.Reserve), inside: inside}
+	m.needs.Labels = slices.Concat(m.needs.Labels, spec.Require)
+	m.needs = withConfinement(m.needs, confinement)
+	h.cfg.Cluster.Discover(ctx)
+	if m.leases {
+		h.cfg.Cluster.RefreshUsage(ctx)
+	}
+	s, err := calls.Open(ctx, calls.Options{Program: *program, Confinement: confinement, Reserve: spec.Reserve, Workers: spec.Workers,
+		Now: spec.Process, Borrow: spec.Inside == insideTask, Once: spec.Once, Secrets: secrets}, m, to)
+	if errors.Is(err, calls.ErrNoNodes) {
+		err = h.cfg.Cluster.ExplainBuilds(err, m.needs.Funcs)
+	}
+	return s, err
+}
+
+// allows reports whether api.CallSpec.Node permits the node with this name and ID.
+func allows(only, name string, id peer.ID) bool {
+	return only == "" || only == name || only == id.String()
+}
+
+// callerSlot returns the slot of the worker that opens a session. It returns nil if the caller is
+// not a worker or has outlived its slot.
+func (h *Host) callerSlot(inside string) (*engine.Slot, error) {
+	if inside == "" || inside == insideTask {
+		return nil, nil
+	}
+	id, err := strconv.ParseUint(inside, 10, 64)
+	if err != nil {
+		return nil, fmt.Errorf("%w: %q is not the ID of a slot; pass the value of %s", api.ErrInput, inside, insideVar)
+	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.slots[id], nil
+}
+
+// program resolves a session's function, or stores the files of its command.
+func (h *Host) program(ctx context.Context, hold *storage.Hold, spec api.CallSpec) (*protocol.Program, error) {
+	if spec.Func != "" {
+		name, err := h.cfg.Cluster.ResolveFunc(spec.Func)
+		return &protocol.Program{Kind: protocol.Func, Func: name}, err
+	}
+	program := &protocol.Program{Kind: protocol.Exec, Command: spec.Command, Errands: spec.Commands}
+	for _, name := range slices.Sorted(maps.Keys(spec.Files)) {
+		f, err := submit.StoreFile(ctx, h.cfg.Importer, hold, name, spec.Files[name])
+		if err != nil {
+			return nil, err
+		}
+		program.Files = append(program.Files, f)
+	}
+	if err := program.Check(); err != nil {
+		return nil, fmt.Errorf("%w: %w", api.ErrInput, err)
+	}
+	return program, nil
+}
+
+// engage adds to the count of this node's workers on a node, and returns the new count.
+func (h *Host) engage(id peer.ID, delta int) int {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	count := h.engaged[id] + delta
+	h.engaged[id] = count
+	if count == 0 {
+		delete(h.engaged, id)
+	}
+	return count
+}
+
+// sessionMesh is the mesh as one session sees it. It implements calls.Mesh.
+type sessionMesh struct {
+	host    *Host
+	cluster *cluster.Cluster
+	only    string // the name or ID of the only node to use, or ""
+	needs   protocol.Needs
+	leases  bool         // a worker needs more than one slot
+	inside  *engine.Slot // the caller's own slot, or nil
+}
+
+// Places implements calls.Mesh. This node comes first.
+func (m *sessionMesh) Places() ([]calls.Node, error) {
+	alive, members := m.cluster.Alive(), m.cluster.Members()
+	slices.SortFunc(members, func(a, b view.Member) int { return strings.Compare(a.Name, b.Name) })
+	if m.leases {
+		m.cluster.RefreshUsageLater()
+	}
+	var out []calls.Node
+	var nodes []scheduler.Node
+	why, explained := errors.New("no such node is alive"), false
+	if len(m.needs.Nodes) > 0 {
+		why = fmt.Errorf("no live node is named %s", protocol.Cut(strings.Join(m.needs.Nodes, " or "), protocol.MaxName))
+	}
+	for _, member := range members {
+		if !slices.Contains(alive, member.ID) || !allows(m.only, member.Name, member.ID) {
+			continue
+		}
+		n := m.cluster.Node(member)
+		place := calls.Node{ID: member.ID, Name: member.Name, Slots: n.Slots, Paused: n.Paused, Load: max(n.Load, m.host.engage(member.ID, 0))}
+		nodes = append(nodes, n)
+		if m.leases {
+			place.Slots = n.Fits(m.needs, protocol.Usage{})
+			free := min(n.Fits(m.needs, m.cluster.UsageOf(member)), (n.Slots-place.Load)/max(1, m.needs.Cores))
+			place.Load = place.Slots - free
+		}
+		switch cannot := n.Can(m.needs); {
+		case len(m.needs.Nodes) > 0 && !slices.Contains(m.needs.Nodes, n.Has.Name) && !slices.Contains(m.needs.Nodes, n.ID.String()):
+			// The caller did not ask for this node, so its reason explains nothing.
+		case cannot != "":
+			// The user needs the reason of a node that was meant to run the workers.
+			meant := n.Can(protocol.Needs{Kinds: m.needs.Kinds, Nodes: m.needs.Nodes}) == ""
+			if meant || !explained {
+				why, explained = fmt.Errorf("%s: %s", member.Name, cannot), meant
+			}
+		case member.Self:
+			out = slices.Insert(out, 0, place)
+		case !m.acceptsCalls(member.ID):
+			why = fmt.Errorf("%s: it runs an earlier release that does not answer calls; update it", member.Name)
+		default:
+			out = append(out, place)
+		}
+	}
+	if len(out) > 0 {
+		return out, nil
+	}
+	if largest := scheduler.LargestOffer(nodes, m.needs); largest != "" {
+		return nil, fmt.Errorf("%w; %s", why, largest)
+	}
+	return nil, why
+}
+
+// acceptsCalls reports false only if a member is known not to support the protocol.
+func (m *sessionMesh) acceptsCalls(id peer.ID) bool {
+	supported, err := m.cluster.Host().Peerstore().GetProtocols(id)
+	return err != nil || len(supported) == 0 || slices.Contains(supported, protocol.PoolProtocol)
+}
+
+// Changed implements calls.Mesh.
+func (m *sessionMesh) Changed() <-chan struct{} { return m.cluster.Changed() }
+
+// Suspected implements calls.Mesh.
+func (m *sessionMesh) Suspected(id peer.ID) bool { return m.cluster.Gone(id) }
+
+// Expect implements calls.Mesh.
+func (m *sessionMesh) Expect(id peer.ID) {
+	if id != m.cluster.ID() {
+		m.cluster.Expect(id)
+	}
+}
+
+// Busy implements calls.Mesh.
+func (m *sessionMesh) Busy(busy bool) {
+	if m.inside != nil {
+		m.inside.Lend(busy)
+	}
+}
+
+// Dial implements calls.Mesh.
+func (m *sessionMesh) Dial(ctx context.Context, id peer.ID) (io.ReadWriteCloser, error) {
+	m.host.engage(id, 1)
+	if id == m.cluster.ID() {
+		return m.dialSelf(ctx)
+	}
+	s, err := m.host.endpoint.Dial(ctx, id)
+	if err != nil {
+		m.host.engage(id, -1)
+		return nil, fmt.Errorf("calling node %s: %w", id, err)
+	}
+	ctx, stop := context.WithCancel(ctx)
+	context.AfterFunc(ctx, func() {
+		s.Abort()
+		m.host.engage(id, -1)
+	})
+	return abortOnClose{s, stop}, nil
+}
+
+func (m *sessionMesh) dialSelf(ctx context.Context) (io.ReadWriteCloser, error) {
+	near, far := net.Pipe()
+	done := func() {
+		m.host.engage(m.cluster.ID(), -1)
+		_ = far.Close()
+	}
+	if !m.host.spawn(func() {
+		defer done()
+		ctx, stop := context.WithCancel(ctx)
+		defer stop()
+		defer context.AfterFunc(ctx, func() { _ = far.Close() })()
+		_ = calls.Serve(ctx, far, m.cluster.ID(), m.host) // the session sees the failure at its end
+	}) {
+		done()
+		return nil, context.Canceled
+	}
+	return near, nil
+}
+
+// abortOnClose is a stream whose Close cancels the context that aborts it.
+type abortOnClose struct {
+	pipes.Stream
+	cancel context.CancelFunc
+}
+
+func (s abortOnClose) Close() error {
+	s.cancel()
+	return nil
+}

@@ -1,0 +1,196 @@
+package workspace
+
+import (
+	"path"
+	"reflect"
+	"slices"
+	"time"
+
+	"github.com/meshnode/meshnode/internal/base/disk"
+	"github.com/meshnode/meshnode/internal/base/merge"
+	"github.com/meshnode/meshnode/internal/core/task/shellcmd"
+	"github.com/meshnode/meshnode/protocol"
+)
+
+// History is what a script's dependencies have done to one path.
+type History struct {
+	// Bases are the versions from which they have started.
+	Bases []shellcmd.Version
+	// Jobs are the last one that has changed the path, and those that have returned that version since. It is empty if
+	// all have returned the path as they got it.
+	Jobs []protocol.CID
+}
+
+// Note adds an entry of a job's report to s.Histories. It must be called in the order in which the jobs have run.
+func (s *Source) Note(job protocol.CID, f shellcmd.File) {
+	had := f.Was
+	if f.New > 0 {
+		had = nil
+	}
+	hadFile := had != nil && !had.Folder
+	if f.Folder && !hadFile {
+		return
+	}
+
+	h := s.Histories[f.Name]
+	if had != nil && !hasVersion(h.Bases, had) {
+		h.Bases = append(h.Bases, *had)
+	}
+
+	looksSame := had != nil && reflect.DeepEqual(had, f.Version())
+	isPassedOn := looksSame && !f.Removed && !f.Edited
+	switch {
+	case !isPassedOn:
+		h.Jobs = []protocol.CID{job}
+	case len(h.Jobs) > 0 && !slices.Contains(h.Jobs, job):
+		h.Jobs = append(h.Jobs, job)
+	}
+	if s.Histories == nil {
+		s.Histories = map[string]History{}
+	}
+	s.Histories[f.Name] = h
+}
+
+func hasVersion(all []shellcmd.Version, v *shellcmd.Version) bool {
+	return slices.ContainsFunc(all, func(other shellcmd.Version) bool { return reflect.DeepEqual(&other, v) })
+}
+
+// inheritance is the result of Source.inherit. No name is in both lists of files, except for that of a directory.
+type inheritance struct {
+	sent, returned []File   // the entries of each side that count
+	conflicts      []string // the sorted paths at which a dependency's change has displaced one of the submitter's
+}
+
+// The versions that a path can have in the merge. Only their equality matters.
+const (
+	sentVersion     merge.Version = "sent"
+	returnedVersion merge.Version = "returned"
+	earlierVersion  merge.Version = "earlier"
+)
+
+// inherit merges the files that a script is sent with those that its dependencies have returned, which are in s. A
+// conflict goes to the dependency. The paths of the overrides start at workDir.
+func (s *Source) inherit(sent []File, overrides protocol.Overrides, workDir string) inheritance {
+	sentFiles, returnedFiles := filesByName(sent), filesByName(s.Files)
+	ours, theirs := listingOf(sentFiles, sentVersion), listingOf(returnedFiles, returnedVersion)
+	overridden := s.overridden(overrides, workDir)
+
+	allReturned := map[string][]File{}
+	for _, f := range s.Files {
+		allReturned[f.Name] = append(allReturned[f.Name], f)
+	}
+
+	base := merge.Listing{}
+	for name, f := range sentFiles {
+		h, isTouched := s.Histories[name]
+		returned, isReturned := returnedFiles[name]
+		switch {
+		case !isTouched: // it is only on our side
+		case overridden[name]:
+			base[name] = theirs[name]
+		case hasVersion(h.Bases, f.Version()):
+			base[name] = sentVersion
+		case isReturned && isCopy(f, returned):
+			theirs[name] = sentVersion
+		case slices.ContainsFunc(allReturned[name], func(earlier File) bool { return isCopy(f, earlier) }):
+			base[name] = sentVersion
+		case len(h.Jobs) == 0:
+			base[name] = theirs[name]
+		default:
+			base[name] = earlierVersion
+		}
+	}
+
+	merged, conflicts := merge.Merge(base, ours, theirs, merge.Theirs)
+	in := inheritance{
+		sent:      s.withoutRemovedDirs(surviving(sent, merged, sentVersion), merged),
+		returned:  surviving(s.Files, merged, returnedVersion),
+		conflicts: conflicts,
+	}
+
+	var changedAt []time.Time // when the submitter wrote each file that is not a dependency's
+	for _, f := range in.sent {
+		if f.IsRegular() && f.Attrs != nil && theirs[f.Name] != sentVersion {
+			changedAt = append(changedAt, f.Attrs.ModTime())
+		}
+	}
+	s.predate(in.returned, changedAt)
+	return in
+}
+
+// overridden returns the names whose returned versions the submitter has seen, and has changed since.
+func (s *Source) overridden(overrides protocol.Overrides, workDir string) map[string]bool {
+	names := map[string]bool{}
+	for _, o := range overrides {
+		for _, fromWorkDir := range o.Paths {
+			name := path.Join(workDir, fromWorkDir)
+			if !o.Job.Defined() || slices.Contains(s.Histories[name].Jobs, o.Job) {
+				names[name] = true
+			}
+		}
+	}
+	return names
+}
+
+// filesByName returns the files and links that count in a list, as treeOf does.
+func filesByName(all []File) map[string]File {
+	files := map[string]File{}
+	for _, f := range all {
+		if f.Folder {
+			delete(files, f.Name)
+		} else {
+			files[f.Name] = f
+		}
+	}
+	for _, f := range all {
+		if _, counts := files[f.Name]; counts {
+			for dir := range merge.Parents(f.Name) {
+				delete(files, dir)
+			}
+		}
+	}
+	return files
+}
+
+func listingOf(files map[string]File, version merge.Version) merge.Listing {
+	l := make(merge.Listing, len(files))
+	for name := range files {
+		l[name] = version
+	}
+	return l
+}
+
+// isCopy reports whether a sent file has the content of a returned one. A sent file need not have a Path.
+func isCopy(sent, returned File) bool {
+	switch {
+	case returned.Folder, sent.Link != returned.Link, sent.Exec != returned.Exec:
+		return false
+	case sent.Version() != nil && reflect.DeepEqual(sent.Version(), returned.Version()): // fetching keeps the time
+		return true
+	}
+	return sent.Path != "" && disk.SameContent(sent.Path, returned.Path)
+}
+
+// surviving returns the entries of one side that a merge has kept, and its directories that no file displaces.
+func surviving(side []File, merged merge.Listing, version merge.Version) []File {
+	return slices.DeleteFunc(slices.Clone(side), func(f File) bool {
+		if f.Folder {
+			return merged.Covers(f.Name)
+		}
+		return merged[f.Name] != version
+	})
+}
+
+// withoutRemovedDirs leaves out the sent directories that a dependency has removed, unless they still hold files.
+func (s *Source) withoutRemovedDirs(sent []File, merged merge.Listing) []File {
+	occupied := map[string]bool{}
+	for name := range merged {
+		for dir := range merge.Parents(name) {
+			occupied[dir] = true
+		}
+	}
+	return slices.DeleteFunc(sent, func(f File) bool {
+		wasRemoved := f.Folder && hasVersion(s.Histories[f.Name].Bases, f.Version())
+		return wasRemoved && !occupied[f.Name]
+	})
+}

@@ -1,0 +1,88 @@
+package workspace
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/meshnode/meshnode/internal/core/task/shellcmd"
+	"github.com/meshnode/meshnode/protocol"
+)
+
+func TestInherit(t *testing.T) {
+	// A file has one digit as its content, and the time at which it was written.
+	file := func(name string, content, second int) File {
+		local := filepath.Join(t.TempDir(), "content")
+		if err := os.WriteFile(local, fmt.Append(nil, content), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		return File{File: shellcmd.File{Name: name, Size: 1, Attrs: shellcmd.NewAttrs(0o644, time.Unix(int64(second), 0))}, Path: local}
+	}
+	from := func(was, f File) File {
+		f.Was = was.Version()
+		return f
+	}
+	removal := func(was File) File { return from(was, File{File: shellcmd.File{Name: was.Name, Removed: true}}) }
+	original, returned, later, edit := file("f", 0, 0), file("f", 1, 1), file("f", 2, 2), file("f", 3, 3)
+	executable := original
+	executable.Exec = true
+	dir, inDir := folder("d"), file("d/f", 0, 0)
+	jobs := []protocol.CID{protocol.JobID([]byte("1")), protocol.JobID([]byte("2"))}
+	sinceFirst := protocol.Overrides{{Job: jobs[0], Paths: []string{"f"}}}
+
+	for name, c := range map[string]struct {
+		sent      []File
+		reports   [][]File
+		overrides protocol.Overrides
+		want      string
+	}{
+		"not sent":             {nil, [][]File{{returned}}, nil, "returned:f"},
+		"changed by the job":   {[]File{original}, [][]File{{from(original, returned)}}, nil, "returned:f"},
+		"made executable":      {[]File{original}, [][]File{{from(original, executable)}}, nil, "returned:f"},
+		"changed by the user":  {[]File{edit}, [][]File{{from(original, original)}}, nil, "sent:f"},
+		"changed by both":      {[]File{edit}, [][]File{{from(original, returned)}}, nil, "returned:f conflict:f"},
+		"fetched":              {[]File{file("f", 1, 9)}, [][]File{{from(original, returned)}}, nil, "sent:f"},
+		"fetched and edited":   {[]File{edit}, [][]File{{from(original, returned)}}, sinceFirst, "sent:f"},
+		"fetched and reverted": {[]File{original}, [][]File{{from(original, returned)}}, sinceFirst, "sent:f"},
+		"edited and passed on": {[]File{edit}, [][]File{{returned}, {from(returned, returned)}}, sinceFirst, "sent:f"},
+		"edited and changed":   {[]File{edit}, [][]File{{returned}, {from(returned, later)}}, sinceFirst, "returned:f returned:f conflict:f"},
+		"changed twice":        {[]File{original}, [][]File{{from(original, returned)}, {from(returned, later)}}, nil, "returned:f returned:f"},
+		"fetched and changed":  {[]File{file("f", 1, 9)}, [][]File{{returned}, {from(returned, later)}}, nil, "returned:f returned:f"},
+		"replaced by a retry":  {[]File{edit}, [][]File{{returned}}, protocol.Overrides{{Paths: []string{"f"}}}, "sent:f"},
+		"removed":              {[]File{original}, [][]File{{removal(original)}}, nil, ""},
+		"removed and edited":   {[]File{edit}, [][]File{{removal(original)}}, nil, "conflict:f"},
+		"removed and restored": {[]File{original}, [][]File{{removal(original)}}, sinceFirst, "sent:f"},
+		"directory removed":    {[]File{dir, inDir}, [][]File{{removal(inDir), removal(dir)}}, nil, ""},
+		"directory added to":   {[]File{dir, file("d/new", 0, 0)}, [][]File{{removal(inDir), removal(dir)}}, nil, "sent:d sent:d/new"},
+		"directory replaced":   {[]File{dir, inDir}, [][]File{{from(dir, file("d", 1, 1)), removal(inDir)}}, nil, "returned:d"},
+		"file replaced":        {[]File{file("d", 3, 3)}, [][]File{{dir, inDir}}, nil, "returned:d returned:d/f conflict:d"},
+	} {
+		s := &Source{}
+		for i, report := range c.reports {
+			for _, f := range report {
+				s.Note(jobs[i], f.File)
+				if !f.Removed {
+					s.Files = append(s.Files, f)
+				}
+			}
+		}
+
+		in := s.inherit(c.sent, c.overrides, ".")
+		var got []string
+		for _, f := range in.sent {
+			got = append(got, "sent:"+f.Name)
+		}
+		for _, f := range in.returned {
+			got = append(got, "returned:"+f.Name)
+		}
+		for _, conflict := range in.conflicts {
+			got = append(got, "conflict:"+conflict)
+		}
+		if text := strings.Join(got, " "); text != c.want {
+			t.Errorf("%s: got %q, want %q", name, text, c.want)
+		}
+	}
+}

@@ -1,0 +1,69 @@
+package workspace
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/meshnode/meshnode/internal/base/quantity"
+	"github.com/meshnode/meshnode/internal/core/task/shellcmd"
+	"github.com/meshnode/meshnode/protocol"
+)
+
+// maxConflicts bounds the files that a warning names.
+const maxConflicts = 8
+
+// Inherited says what a script's dependencies have changed about its inputs. The zero value is no change.
+type Inherited struct {
+	Returned map[string]bool // the names of the entries that come from them
+	Replaced map[string]bool // the names of the command's own files that they have replaced or removed
+	Warnings []string
+}
+
+// ReadInherited merges the files of a script with those that its dependencies have returned, which are in the source
+// in dir, if that is not "". It returns the shared files that count.
+func ReadInherited(dir string, e *shellcmd.Command, shared []File, overrides protocol.Overrides) ([]File, Inherited, error) {
+	if dir == "" {
+		return shared, Inherited{}, nil
+	}
+	source, err := ReadSource(dir, e.WorkDir())
+	if err != nil {
+		return nil, Inherited{}, err
+	}
+	sent := slices.Clone(shared)
+	isOwn := map[string]bool{}
+	for _, f := range e.Files {
+		if !f.Folder {
+			sent = append(sent, File{File: f})
+			isOwn[f.Name] = true
+		}
+	}
+	merged := source.inherit(sent, overrides, e.WorkDir())
+
+	in := Inherited{Returned: map[string]bool{}, Replaced: maps.Clone(isOwn), Warnings: source.Warnings}
+	if len(merged.conflicts) > 0 {
+		in.Warnings = append(in.Warnings, conflictWarning(e, merged.conflicts))
+	}
+	for _, f := range merged.returned {
+		in.Returned[f.Name] = true
+	}
+
+	var files []File
+	for _, f := range merged.sent {
+		if isOwn[f.Name] {
+			delete(in.Replaced, f.Name)
+		} else {
+			files = append(files, f)
+		}
+	}
+	return append(files, merged.returned...), in, nil
+}
+
+func conflictWarning(e *shellcmd.Command, conflicts []string) string {
+	var names []string
+	for _, name := range conflicts {
+		names = append(names, strings.ToValidUTF8(e.FromWorkDir(name), "?"))
+	}
+	return "the script did not get your version of these files, because a job before it has changed them too: " +
+		quantity.JoinUpTo(names, ", ", maxConflicts)
+}

@@ -1,0 +1,44 @@
+package command
+
+import (
+	"slices"
+
+	"github.com/meshnode/meshnode/internal/feature/sandbox/netns"
+)
+
+// Network connects a command to the other ranks of its job. The zero value changes nothing.
+type Network struct {
+	// Env has defaults, which the run's variables override.
+	Env []string
+	// Private, if set, is the command's only network. The command then gets a child that serves no other run.
+	Private *netns.Config
+	// ProxyEnv names the proxy that listens in it. Only a command that could otherwise use the machine's network
+	// gets these variables and that listener.
+	ProxyEnv []string
+}
+
+// confinedMPI keeps MPI from what a sandbox denies. Open MPI would copy large messages with process_vm_readv. UCX,
+// on which MPICH often runs, would need System V shared memory and datagram Unix sockets.
+var confinedMPI = []string{"OMPI_MCA_btl_vader_single_copy_mechanism=none", "OMPI_MCA_smsc=^cma", "UCX_TLS=^sysv,posix"}
+
+// resolveNetwork adapts the network of a rank to its sandbox. On a private network, the proxy replaces the right
+// to the machine's.
+func (s *Setup) resolveNetwork() {
+	n := &s.Network
+	if isRank := len(n.Env) > 0; isRank && s.Sandbox != nil {
+		n.Env = slices.Concat(n.Env, confinedMPI)
+	}
+	if n.Private == nil {
+		return
+	}
+	if s.Sandbox != nil && !s.Sandbox.Network {
+		n.Private = n.Private.WithoutListener()
+		return
+	}
+	n.Env = slices.Concat(n.Env, n.ProxyEnv)
+	if s.Sandbox != nil {
+		s.Sandbox = s.Sandbox.Clone()
+		s.Sandbox.Network = false
+		s.Sandbox.Proxied = true
+	}
+}
