@@ -163,6 +163,8 @@ nav:
       - contributing.md
       - design/architecture.md
       - design/where-to-change.md
+      - design/data.md
+      - design/jobs.md
       - design/protocol.md
       - design/scale.md
       - design/decisions.md

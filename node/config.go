@@ -87,7 +87,7 @@ type Config struct {
 //	func(ctx context.Context, in io.Reader, out, log io.Writer) error
 //
 // It reads a split from in, and writes records to out and diagnostics to log. A non-nil error fails the task. Getenv
-// and Of describe the task.
+// and Of describe the task. See [api.Func].
 type Func = api.Func
 
 // core returns the part of c that the core needs, with its defaults.

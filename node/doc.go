@@ -1,13 +1,27 @@
 // Package node embeds one peer of a mesh in a Go program.
 //
-// [Start] opens a node and joins or founds a mesh; [New] and [Node.Run] do the same in two steps. A
-// program whose node should run WebAssembly or commands must call [ServeChild] at the start of main.
-// [Map] applies a Go function to a slice on many nodes, and packages pool and dataset offer richer
-// models.
+// The names that matter are [Start], [Config], [MapFunc], [Map], [Node.Invite], [Node.Submit], [Node.Wait],
+// [Node.Result], [Node.Tree] and [Node.KV]. Every machine runs this program, the first with an empty token:
+//
+//	double := node.MapFunc(func(_ context.Context, x int) (int, error) { return 2 * x, nil })
+//	n, err := node.Start(ctx, node.Config{Dir: dir, Join: token, Funcs: map[string]node.Func{"double@1": double}})
+//	if err != nil {
+//		log.Fatal(err)
+//	}
+//	defer n.Close()
+//	fmt.Println(n.Invite(node.InviteOptions{})) // the token for the next machine
+//	fmt.Println(node.Map[int, int](ctx, n, "double@1", []int{1, 2, 3}))
+//
+// A program whose node should run WebAssembly or commands must call [ServeChild] at the start of main. If it needs
+// neither, package lite is a smaller node. Packages pool, dataset and script offer richer models.
+//
+// These are here only for compatibility: [Faults], Config.Faults, [Node.Kill], [Node.OnlyHere], [Node.EntriesHere] and
+// [Node.EndLeases], for which tests use package testnet; and [Node.AddFor] and [Node.PinFor], which [Node.AddWith] and
+// [Node.PinWith] include. Config.Guests, Config.Mounts and [Node.Tenants] serve only this module's own programs.
 //
 // Most types here are aliases, and the comment of each links to the type that has its fields. On the
 // command line, "go doc meshnode/api.JobSpec" shows those of [JobSpec].
 //
-// Once Ready is closed, all methods of a Node are safe for concurrent use. A Node only wires
-// services together and forwards to them; docs/design/architecture.md describes those.
+// Once Ready is closed, all methods of a Node are safe for concurrent use. A Node only adds features to the core and
+// forwards to their services; docs/design/architecture.md describes those.
 package node

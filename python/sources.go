@@ -1,5 +1,9 @@
 // Package python embeds the sources of the Python package, so that the meshnode command can prepare
-// Python environments on machines where the package is not installed. It is safe for concurrent use.
+// Python environments on machines where the package is not installed.
+//
+// Its only name is [Sources], which is safe for concurrent use:
+//
+//	source, err := python.Sources.ReadFile("meshnode/pool.py")
 package python
 
 import "embed"

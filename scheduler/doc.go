@@ -1,7 +1,21 @@
-// Package scheduler contains the decisions of a mesh as pure state machines.
+// Package scheduler contains the decisions of a mesh as pure state machines. It is low-level: a node and the simulator
+// drive these machines. To run jobs, use package node.
 //
-// The package is low-level: a node and the simulator drive these machines. To run jobs, use package
-// node.
+// The names that matter are [Ledger], [Plan], [Steward], [Worker], [Effect], [Node], [Rank], [Placement], [Repair] and
+// [Access]. This makes the node self coordinate a job among some nodes:
+//
+//	plan := scheduler.NewPlan(job, manifest)
+//	plan.AddFact(signed, committed) // and every other record of the job
+//	coordinator := scheduler.NewSteward(plan, self, rand.New(rand.NewPCG(1, 2)))
+//	effects := append(coordinator.SetNodes(now, nodes), coordinator.Begin(now)...)
+//	for _, e := range effects {
+//		if send, ok := e.(scheduler.Send); ok {
+//			fmt.Printf("%T to %s\n", send.Message, send.To) // such as an offer of tasks
+//		}
+//	}
+//
+// No name is here only for compatibility, but some keep an older word: a Steward is a coordinator, and a keeper is the
+// replica of an entry.
 //
 // A method takes the current time and an event, and returns effects for the caller to carry out:
 // messages to send, tasks to start or stop, facts to record. The machines start no goroutines, read

@@ -2,12 +2,23 @@
 // top of blocks, it reads and writes files and directories (as UnixFS, with the same CIDs as IPFS
 // tools) and cuts inputs into the splits that tasks read.
 //
-// The package is low-level: a store is local to one node, and replicates nothing. To keep files in a
-// mesh, use package node.
+// The names that matter are [Open], [Store], [Getter], [Putter], [Write], [Import], [NewFile], [CutInputs], [Store.Hold]
+// and [Store.Collect]:
 //
-// [Open] returns a [Store]. The functions that handle content need only the one-method interfaces
-// [Getter] and [Putter], which a Store implements. A Getter may also fetch from other nodes, so
-// these functions read only the blocks that they need.
+//	store, err := storage.Open(dir)
+//	if err != nil {
+//		log.Fatal(err)
+//	}
+//	defer store.Close()
+//	fmt.Println(storage.Write(ctx, store, strings.NewReader("hello"))) // its CID and its size
+//
+// [PlanSplits], [ReadSplit], [NewSplitReader], [Store.MarkComplete] and [Store.Spool] are here only for
+// compatibility.
+//
+// The package is low-level: a store is local to one node, and replicates nothing. To keep files in a mesh, use
+// package node. The functions that handle content need only the one-method interfaces [Getter] and [Putter],
+// which a Store implements. A Getter may also fetch from other nodes, so these functions read only the blocks
+// that they need.
 //
 // [Store.Delete] removes one block, and [Store.Collect] removes all unreferenced ones. A collection
 // retains the roots that its caller lists, leases ([Store.Lease], which survive a restart), guards

@@ -91,6 +91,7 @@ func (t *Net) nodeConfig(m *member, token string) node.Config {
 		Faults: &node.Faults{
 			Transport: m.host.Transport, Brisk: t.cfg.Brisk, Crowd: t.competingNodes(), GreetRest: t.greetInterval(),
 			Seen: &t.seen, Lies: m.lies, LieShare: t.cfg.BadShare, Build: t.cfg.Builds[m.num], Patient: t.cfg.Simulated,
+			Lite:  t.cfg.Lite[m.num],
 			Skew:  func() time.Duration { return time.Duration(m.skew.Load()) },
 			Watch: func(id peer.ID, s node.PeerState) { t.events.observe(m.num, id, s) },
 

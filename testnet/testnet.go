@@ -1,11 +1,20 @@
 // Package testnet runs many nodes of one mesh in a single process. Use it to try out a mesh, to
 // test a program that embeds nodes, or to test the mesh itself.
 //
-//	func TestMine(t *testing.T) {
-//		testnet.Run(t, testnet.Config{Nodes: 5}, func(t *testing.T, net *testnet.Net) {
-//			job, err := net.Node(0).Submit(t.Context(), spec, nil)
+// The names that matter are [Run], [Simulate], [Start], [Config], [Net.Node], [Net.Kill], [Net.Restart],
+// [Net.Partition], [RandomFaults] and [Net.Play]. No name is here only for compatibility.
+//
+//	func TestDouble(t *testing.T) {
+//		double := node.MapFunc(func(_ context.Context, x int) (int, error) { return 2 * x, nil })
+//		cfg := testnet.Config{Nodes: 5, Funcs: map[string]node.Func{"double": double}}
+//		testnet.Run(t, cfg, func(t *testing.T, net *testnet.Net) {
 //			net.Kill(3)
-//			...
+//			got, err := node.Map[int, int](t.Context(), net.Node(0), "double", []int{1, 2})
+//			if err != nil || !slices.Equal(got, []int{2, 4}) {
+//				t.Errorf("got %v, %v", got, err)
+//			}
+//		})
+//	}
 //
 // [Run] uses real loopback sockets and real time. [Simulate] takes the same arguments and runs the
 // same nodes on an in-memory network, in the virtual time of testing/synctest, where an idle hour
@@ -83,6 +92,8 @@ type Config struct {
 	NodeSlots map[int]int            // by node index; default: Slots
 	// NodeFuncs replaces Funcs for some nodes, by node index.
 	NodeFuncs map[int]map[string]node.Func
+	// Lite lists the nodes that have only the core, like those of package lite, by node index.
+	Lite map[int]bool
 	// Absent lists the nodes that Start leaves out, by node index. Restart with LoseDisk makes one join. Node 0
 	// must not be absent.
 	Absent map[int]bool

@@ -103,7 +103,7 @@ func (s *simulation) configure(st story.Story) testnet.Config {
 	cfg := testnet.Config{
 		Dir: filepath.Join(s.dir, "nodes"), Regions: 1, AllowExec: true, Shell: s.runShell,
 		Roles: map[int][]string{}, GPUs: map[int][]protocol.GPU{}, Quotas: map[int]int64{}, Portable: map[int]bool{},
-		NodeSlots: map[int]int{}, NodeFuncs: map[int]map[string]node.Func{}, Absent: map[int]bool{},
+		NodeSlots: map[int]int{}, NodeFuncs: map[int]map[string]node.Func{}, Absent: map[int]bool{}, Lite: map[int]bool{},
 	}
 	if slices.ContainsFunc(st.Nodes(), func(op story.Op) bool { return op.Has(story.Far) }) {
 		cfg.Regions = 2
@@ -120,6 +120,7 @@ func (s *simulation) configure(st story.Story) testnet.Config {
 		s.names[i] = op.Target
 
 		cfg.Absent[i] = op.Has(story.Late)
+		cfg.Lite[i] = op.Has(story.Lite)
 		cfg.Portable[i] = op.Has(story.Laptop)
 		cfg.NodeSlots[i] = op.Number(story.Slots, 1)
 		cfg.NodeFuncs[i] = s.funcs(i)

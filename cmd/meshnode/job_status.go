@@ -18,7 +18,7 @@ import (
 	"github.com/meshnode/meshnode/internal/cli/ui/explain"
 	"github.com/meshnode/meshnode/internal/cli/ui/notice"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
-	"github.com/meshnode/meshnode/internal/feature/doctor/overview"
+	"github.com/meshnode/meshnode/internal/core/job/overview"
 	"github.com/meshnode/meshnode/internal/server/localapi/route"
 	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/protocol"

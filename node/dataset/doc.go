@@ -1,5 +1,8 @@
 // Package dataset provides distributed collections on a mesh, similar to Spark's RDDs.
 //
+// The names that matter are [Define], [Init], [Connect], [Pipeline.RunOn], [Text], [Map], [FlatMap], [ReduceByKey],
+// [Join] and [Result]. No name is here only for compatibility.
+//
 // A program defines named pipelines with [Define], and runs them on the mesh of the machine's node:
 //
 //	var wordCount = dataset.Define("wordcount", func(f *dataset.Flow, path string) dataset.Set[dataset.Pair[string, int]] {
@@ -11,9 +14,17 @@
 //	func main() {
 //		dataset.Init()
 //		mesh, err := dataset.Connect("")
-//		...
+//		if err != nil {
+//			log.Fatal(err)
+//		}
+//		ctx := context.Background()
 //		result, err := wordCount.RunOn(ctx, mesh, "docs")
-//		for pair, err := range result.All(ctx) { ... }
+//		if err != nil {
+//			log.Fatal(err)
+//		}
+//		for pair, err := range result.All(ctx) {
+//			fmt.Println(pair, err)
+//		}
 //	}
 //
 // The job ships the program's executable to the nodes of the same platform that allow commands; see

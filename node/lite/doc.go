@@ -10,7 +10,7 @@
 //		log.Fatal(err)
 //	}
 //	defer n.Close()
-//	values, err := lite.Map[int, int](ctx, n, "double@1", []int{1, 2, 3})
+//	fmt.Println(lite.Map[int, int](ctx, n, "double@1", []int{1, 2, 3}))
 //
 // A lite node is a full member. It shares a mesh with the nodes of package node and of the meshnode command, and it
 // coordinates, retains and repairs their jobs and files too. Work that it cannot run goes to other nodes, or waits and

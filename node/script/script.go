@@ -1,10 +1,18 @@
 // Package script runs scripts and commands from a program that embeds a node, as meshnode submit does.
 //
+// Its names are [Submit], [Spec], [Job], [Job.Wait], [Job.Log], [Job.Fetch] and [ExitError]. None is here only for
+// compatibility. With a running node n:
+//
 //	job, err := script.Submit(ctx, n, script.Spec{Script: "train.sh", Returns: []string{"model.bin"}})
-//	// ...
-//	err = job.Wait(ctx)
-//	// ...
-//	err = job.Fetch(ctx, "results")
+//	if err != nil {
+//		log.Fatal(err)
+//	}
+//	if err := job.Wait(ctx); err != nil {
+//		log.Fatal(err)
+//	}
+//	if err := job.Fetch(ctx, "results"); err != nil {
+//		log.Fatal(err)
+//	}
 //
 // The job runs on nodes with a sandbox or with AllowExec, and outlives the program. The commands of meshnode job
 // work on it too. Projects, environments, images and URLs need the meshnode command.

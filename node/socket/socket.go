@@ -2,9 +2,16 @@
 // Commands such as status, peer ls, job ls and doctor then work with meshnode --dir DIR, where DIR
 // is the node's Config.Dir.
 //
-//	n, err := node.Start(ctx, cfg)
-//	// ...
-//	go socket.Serve(ctx, n)
+// Its only name is [Serve].
+//
+//	n, err := node.Start(ctx, node.Config{Dir: dir})
+//	if err != nil {
+//		log.Fatal(err)
+//	}
+//	defer n.Close()
+//	if err := socket.Serve(ctx, n); err != nil {
+//		log.Print(err)
+//	}
 //
 // Serve listens on a Unix socket in that directory, which only the program's user and root can
 // access. They have the rights of the node's owner, and can for example invite peers, run jobs and

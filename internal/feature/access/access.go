@@ -4,11 +4,13 @@ package access
 
 import (
 	"context"
+	"errors"
 	"net"
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/internal/core"
+	"github.com/meshnode/meshnode/internal/core/job/service"
 	"github.com/meshnode/meshnode/internal/core/net/pipes"
 	"github.com/meshnode/meshnode/internal/core/net/rpc"
 	"github.com/meshnode/meshnode/internal/core/task"
@@ -87,7 +89,13 @@ func (s *Service) hook(ctx context.Context, w task.Work, next func(context.Conte
 	checked := *cfg
 	checked.Offer = func(t *attach.Task) {
 		cfg.Offer(t) // first, so that a ready replica can be entered
-		dial := func(ctx context.Context) (net.Conn, error) { return t.Connect(ctx, cfg.Port) }
+		dial := func(ctx context.Context) (net.Conn, error) {
+			conn, err := t.Connect(ctx, cfg.Port)
+			if errors.Is(err, attach.ErrNotListening) {
+				return nil, service.ErrNotListening
+			}
+			return conn, err
+		}
 		s.node.Engine.ReplicaHost().Started(w.Job, w.Task, dial, w.Note)
 	}
 	return next(scriptrun.WithAccess(ctx, &checked), w)

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/meshnode/meshnode/api"
-	"github.com/meshnode/meshnode/internal/feature/doctor/overview"
+	"github.com/meshnode/meshnode/internal/core/job/overview"
 	"github.com/meshnode/meshnode/protocol"
 )
 

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/meshnode/meshnode/api"
-	"github.com/meshnode/meshnode/internal/feature/doctor/overview"
+	"github.com/meshnode/meshnode/internal/core/job/overview"
 	"github.com/meshnode/meshnode/internal/server/loopback"
 	"github.com/meshnode/meshnode/protocol"
 )

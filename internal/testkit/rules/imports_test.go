@@ -7,20 +7,28 @@ import (
 )
 
 // layers lists the directories of the module from the lowest layer to the highest. A package belongs to
-// the longest directory that contains it. It may import its own layer and lower ones.
+// the longest directory that contains it. It may import its own layer and lower ones. The core thus imports
+// neither a feature nor compat.
 var layers = [][]string{
-	{
-		"protocol", "python", "internal/sys", "internal/ipld", "internal/base/iofs", "internal/base/tailproof", "internal/base/quantity",
-		"internal/base/sorting", "internal/core/task/csvfile", "internal/core/task/record",
+	{ // what storage and scheduler need
+		"protocol", "python",
+		"internal/base/cgroup", "internal/base/disk", "internal/base/filetree", "internal/base/iofs", "internal/base/localfile",
+		"internal/base/proc", "internal/base/quantity", "internal/base/sockdiag", "internal/base/socketpath",
+		"internal/base/sorting", "internal/base/tailproof",
+		"internal/core/data/car", "internal/core/data/dag", "internal/core/data/extent", "internal/core/data/split",
+		"internal/core/data/unixfs", "internal/core/task/csvfile", "internal/core/task/record",
 	},
 	{"storage", "scheduler"},
 	{"api", "internal/base", "internal/testkit"},
-	{"internal/net", "internal/dataflow"},
-	{"internal/data", "internal/exec"},
-	{"internal/job", "internal/doctor"},
-	{"internal/pool"},
+	{"internal/core/net"},
+	{"internal/core/data", "internal/core/task"},
+	{"internal/core/job"},
+	{"internal/core/pool"},
+	{"internal/core", "node/lite"},
+	{"internal/feature"},
+	{"internal/compat/ipfs"},
 	{"node"},
-	{"internal/server", "internal/frontend"},
+	{"internal/server", "internal/cli/frontend", "internal/compat", "internal/compat/ipfs/gateway", "internal/feature/tree/taskmount"},
 	{"internal/cli", "testnet", "node/dataset", "node/pool", "node/script", "node/socket", "examples"},
 	{"cmd", "bench"},
 }
@@ -53,6 +61,8 @@ func TestImportsPointDown(t *testing.T) {
 			case !ours:
 			case layerOf(dir) > layer:
 				t.Errorf("%s imports %s, which is in a higher layer", s.name, dir)
+			case under(s.dir(), "internal/feature") && under(dir, "internal/compat"):
+				t.Errorf("%s imports %s: a feature must not depend on the imitation of another tool", s.name, dir)
 			case under(s.dir(), "examples") && !under(dir, "examples", "node", "protocol"):
 				t.Errorf("%s imports %s: an example may use only node and protocol, as a user's program would", s.name, dir)
 			case under(s.dir(), "storage") && under(dir, "scheduler"), under(s.dir(), "scheduler") && under(dir, "storage"):

@@ -5,7 +5,7 @@ import (
 	"io"
 
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
-	"github.com/meshnode/meshnode/internal/feature/doctor/overview"
+	"github.com/meshnode/meshnode/internal/core/job/overview"
 	"github.com/meshnode/meshnode/protocol"
 )
 

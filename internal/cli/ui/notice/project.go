@@ -11,8 +11,8 @@ import (
 	"github.com/meshnode/meshnode/internal/base/shellword"
 	"github.com/meshnode/meshnode/internal/cli/frontend/pipeline"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
+	"github.com/meshnode/meshnode/internal/core/job/overview"
 	"github.com/meshnode/meshnode/internal/core/task/secret"
-	"github.com/meshnode/meshnode/internal/feature/doctor/overview"
 	"github.com/meshnode/meshnode/protocol"
 )
 

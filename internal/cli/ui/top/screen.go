@@ -13,7 +13,7 @@ import (
 	"github.com/meshnode/meshnode/internal/base/quantity"
 	"github.com/meshnode/meshnode/internal/base/sorting"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
-	"github.com/meshnode/meshnode/internal/feature/doctor/overview"
+	"github.com/meshnode/meshnode/internal/core/job/overview"
 )
 
 // model is the state of the interactive screen.

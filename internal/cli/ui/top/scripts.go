@@ -8,7 +8,7 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
-	"github.com/meshnode/meshnode/internal/feature/doctor/overview"
+	"github.com/meshnode/meshnode/internal/core/job/overview"
 )
 
 // scriptsTimeout bounds the time that a refresh spends on running scripts.

@@ -5,10 +5,10 @@ import (
 	"math"
 
 	"github.com/meshnode/meshnode/internal/core/job/candidate"
+	"github.com/meshnode/meshnode/internal/core/job/overview"
 	"github.com/meshnode/meshnode/internal/core/job/runnable"
 	"github.com/meshnode/meshnode/internal/core/net/cluster"
 	"github.com/meshnode/meshnode/internal/core/net/rpc"
-	"github.com/meshnode/meshnode/internal/feature/doctor/overview"
 	"github.com/meshnode/meshnode/protocol"
 )
 

@@ -17,6 +17,9 @@ import (
 // maxResponse bounds what is read of the response to a check.
 const maxResponse = 1 << 20
 
+// ErrNotListening is the error of dialing a replica that has not opened its port.
+var ErrNotListening = errors.New("the task does not listen on that port")
+
 var errNoAnswer = fmt.Errorf("no answer within %v", scheduler.CheckTimeout)
 
 // dialFunc connects to a replica's port.

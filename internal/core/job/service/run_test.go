@@ -12,7 +12,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/meshnode/meshnode/internal/feature/access/attach"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -48,7 +47,7 @@ func withReplica(t *testing.T, spec protocol.Service, f func(t *testing.T, r *fa
 func (r *fakeReplica) dial(context.Context) (net.Conn, error) {
 	answer := r.answer.Load()
 	if answer == refuses {
-		return nil, attach.ErrNotListening
+		return nil, ErrNotListening
 	}
 	client, server := net.Pipe()
 	go func() {

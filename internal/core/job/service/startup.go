@@ -3,8 +3,6 @@ package service
 import (
 	"errors"
 	"time"
-
-	"github.com/meshnode/meshnode/internal/feature/access/attach"
 )
 
 const (
@@ -30,7 +28,7 @@ func (l *startupLog) record(now time.Time, err error) {
 		return
 	}
 	why := err.Error()
-	if errors.Is(err, attach.ErrNotListening) {
+	if errors.Is(err, ErrNotListening) {
 		why = "it does not listen on $PORT, the port of --port"
 	}
 	pause := noteGap

@@ -135,7 +135,8 @@ func (j *Job) slots() int {
 func (j *Job) fits(n *Node) bool {
 	isChosen := !j.Op.Has(story.On) || j.Op.Value(story.On) == n.Name()
 	hasGPU := !j.Op.Has(story.GPU) || n.Has(story.GPUs)
-	return n.Slots() >= j.slots() && isChosen && hasGPU
+	hasFeature := !n.Has(story.Lite) || j.Kind() == story.Call || j.Kind() == story.Map
+	return n.Slots() >= j.slots() && isChosen && hasGPU && hasFeature
 }
 
 // workers returns the members that could run a job. Ranks, maps and each --on stay in their region.

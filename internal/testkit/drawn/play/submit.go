@@ -29,6 +29,9 @@ func (p *player) submitNew(user *model.Node, op story.Op) bool {
 // crowd submits a script for each slot of each worker.
 func (p *player) crowd(user *model.Node, op story.Op) bool {
 	for _, n := range p.mesh.Members() {
+		if n.Has(story.Lite) {
+			continue
+		}
 		each := story.Op{Verb: story.Script, Steps: op.Steps}.With(story.Crowd, "").With(story.On, n.Name())
 		for slot := range n.Slots() {
 			each.Target = fmt.Sprintf("%s-%s-%d", op.Target, n.Name(), slot)

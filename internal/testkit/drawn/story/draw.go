@@ -67,7 +67,7 @@ var topics = [][]Word{
 	slices.Concat([]Word{Call, Array, Tries, Break}, stepWords(program.Sleep, program.Flaky)),
 	// What happens while members come and go?
 	slices.Concat(
-		[]Word{Guest, Laptop, Far, Service, ProjectAll, On, Watch, Stop, Kill, Cut, Join, Drain},
+		[]Word{Guest, Laptop, Far, Lite, Service, ProjectAll, On, Watch, Stop, Kill, Cut, Join, Drain},
 		stepWords(program.Print, program.Sleep),
 	),
 }
@@ -135,7 +135,7 @@ func (g *generator) drawFiles() {
 
 func (g *generator) drawNodes() {
 	count := pick(g, g.size.nodes)
-	if !slices.ContainsFunc(slices.Concat(faults, []Word{Guest, Far}), g.has) { // further nodes would only cost time
+	if !slices.ContainsFunc(slices.Concat(faults, []Word{Guest, Far, Lite}), g.has) { // further nodes would only cost time
 		count = min(count, g.size.nodes[0]+1)
 	}
 	for i := range count {
@@ -176,8 +176,10 @@ func (g *generator) drawNode(i int) Op {
 		return op
 	}
 
-	if g.maybe(Far, 0.4) {
-		op = op.With(Far, "")
+	for _, option := range []Word{Far, Lite} {
+		if g.maybe(option, 0.4) {
+			op = op.With(option, "")
+		}
 	}
 	for _, option := range []Word{Quota, Release} {
 		if g.maybe(option, 0.5) && !g.anyNodeHas(option) {

@@ -19,6 +19,7 @@ const (
 	GPUs    Word = "gpus"    // it has a GPU
 	Quota   Word = "quota"   // its store is small
 	Late    Word = "late"    // it is not a member until its Join
+	Lite    Word = "lite"    // it has no feature, and so runs only Go functions
 	Sandbox Word = "sandbox" // it confines commands
 	Release Word = "release" // it runs the latest release, and no user works there
 )
@@ -115,7 +116,7 @@ const (
 
 // The features are the words that a seed may enable, and whose pairs are counted.
 var (
-	nodeOptions  = []Word{Slots, Laptop, Guest, Far, GPUs, Quota, Sandbox, Release}
+	nodeOptions  = []Word{Slots, Laptop, Guest, Far, GPUs, Quota, Lite, Sandbox, Release}
 	jobKinds     = []Word{Script, Service, Schedule, Each, Call, Map, Crowd}
 	sequels      = []Word{Again, Retry, Update}
 	retryOptions = []Word{Fixed, Replace, Resume}
@@ -136,7 +137,7 @@ var (
 var lacks = map[Driver][]Word{
 	InMesh: {Sandbox, Release},
 	InProject: {
-		Far, GPUs, Quota, Service, Schedule, Call, Map, Update, GPU, Ranks, Copies, Word(program.Flaky),
+		Far, GPUs, Quota, Lite, Service, Schedule, Call, Map, Update, GPU, Ranks, Copies, Word(program.Flaky),
 		Put, Set, Expire, Cut, Suspend, Break, Join, Drain, Lose,
 	},
 }
