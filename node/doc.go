@@ -12,16 +12,17 @@
 //	fmt.Println(n.Invite(node.InviteOptions{})) // the token for the next machine
 //	fmt.Println(node.Map[int, int](ctx, n, "double@1", []int{1, 2, 3}))
 //
+// Start returns when the node is ready. [New] and [Node.Run] do the same in two steps, and then [Node.Ready] says when.
 // A program whose node should run WebAssembly or commands must call [ServeChild] at the start of main. If it needs
 // neither, package lite is a smaller node. Packages pool, dataset and script offer richer models.
-//
-// These are here only for compatibility: [Faults], Config.Faults, [Node.Kill], [Node.OnlyHere], [Node.EntriesHere] and
-// [Node.EndLeases], for which tests use package testnet; and [Node.AddFor] and [Node.PinFor], which [Node.AddWith] and
-// [Node.PinWith] include. Config.Guests, Config.Mounts and [Node.Tenants] serve only this module's own programs.
 //
 // Most types here are aliases, and the comment of each links to the type that has its fields. On the
 // command line, "go doc meshnode/api.JobSpec" shows those of [JobSpec].
 //
-// Once Ready is closed, all methods of a Node are safe for concurrent use. A Node only adds features to the core and
+// Once it is ready, all methods of a Node are safe for concurrent use. A Node only adds features to the core and
 // forwards to their services; docs/design/architecture.md describes those.
+//
+// These are here only for compatibility: [Faults], Config.Faults, [Node.Kill], [Node.OnlyHere], [Node.EntriesHere] and
+// [Node.EndLeases], for which tests use package testnet; and [Node.AddFor] and [Node.PinFor], which [Node.AddWith] and
+// [Node.PinWith] include. Config.Guests, Config.Mounts and [Node.Tenants] serve only this module's own programs.
 package node

@@ -49,13 +49,10 @@ func (n *Node) newCommands() *commands.Host {
 	})
 }
 
-// openSubprocesses ends the node's child processes with it.
-func (n *Node) openSubprocesses() (core.Feature, error) {
-	stop := func() error {
-		_ = n.commands.Residents.Close() // the node stops in any case
-		return nil
-	}
-	return core.Feature{Close: stop}, nil
+// stopChildren stops the node's child processes.
+func (n *Node) stopChildren() error {
+	_ = n.commands.Residents.Close() // the node stops in any case
+	return nil
 }
 
 func (n *Node) openWasm() (core.Feature, error) { return wasm.Feature(n.commands.Children), nil }

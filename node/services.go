@@ -31,7 +31,6 @@ const (
 // The order matters in three ways: see core.Feature.Offer and core.Feature.Hook, and the features close in reverse.
 func (n *Node) features() []func() (core.Feature, error) {
 	return []func() (core.Feature, error){
-		n.openSubprocesses,
 		n.openWasm,
 		n.openTables,
 		n.openCommands,
@@ -108,6 +107,7 @@ func (n *Node) addFeatures() error {
 	n.watcher = &watch.Watcher{Finder: n.access.Finder}
 	n.actors = &actors.Monitor{Keys: c.Entries, Registers: c.Registers}
 	n.ipfs = &ipfs.Bridge{Store: c.Store, Replicas: c.Replicas, Content: c.Content, Logger: c.Config.Logger}
+	c.Add(core.Feature{Close: n.stopChildren})
 	if c.Config.Faults.Lite {
 		return nil
 	}

@@ -122,7 +122,6 @@ func (c Config) capabilities() protocol.Needs {
 	has.Labels = cluster.WithPlatform(c.Labels, runtime.GOOS, runtime.GOARCH)
 	has.Funcs = slices.AppendSeq([]string{}, maps.Values(c.funcIDs()))
 	slices.Sort(has.Funcs)
-	has.Kinds = []protocol.ProgramKind{}
 	if len(c.Funcs) > 0 {
 		has.Kinds = append(has.Kinds, protocol.Func)
 	}

@@ -19,7 +19,7 @@ import (
 
 // Feature is an optional part of a node. Its constructor registers its RPCs, and all fields may be zero.
 //
-// A node without a feature does not offer what that would run, so coordinators leave such tasks to other nodes, or
+// A node without a feature does not offer to run its work, so coordinators leave such tasks to other nodes, or
 // say why they wait.
 type Feature struct {
 	// Offer adds to what the node announces. Only its Kinds, Labels, Sandbox and Network count. If a node has too
@@ -91,6 +91,9 @@ func (n *Node) announce() {
 		has.Network = has.Network || f.Offer.Network
 	}
 	has.Kinds = slices.Insert(has.Kinds, 0, kinds...)
+	if len(has.Kinds) == 0 { // all nodes have this kind, but an empty list would mean that this one has yet to report
+		has.Kinds = []protocol.ProgramKind{protocol.Builtin}
+	}
 	n.Cluster.Offer(has)
 }
 

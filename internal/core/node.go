@@ -48,6 +48,7 @@ func New(cfg Config) (*Node, error) {
 	if err := n.openServices(); err != nil {
 		return nil, err
 	}
+	n.announce()
 	return n, nil
 }
 

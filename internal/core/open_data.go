@@ -109,8 +109,8 @@ func (n *Node) mayWrite(space protocol.Space) error {
 	return nil
 }
 
-// openRepair creates the services that keep the right data on this node. Some of it is that of jobs, so openEngine
-// completes their policy.
+// openRepair creates the services that keep the right data on this node. The policy for the data of jobs
+// needs the engine, which openEngine sets.
 func (n *Node) openRepair() error {
 	log := n.Config.Logger
 	n.retention = &retention.Policy{
@@ -135,7 +135,7 @@ func (n *Node) openRepair() error {
 	return nil
 }
 
-// openMaintenance creates the services that take the node out of service, for good or for a while.
+// openMaintenance creates the services that take the node out of service, permanently or for a while.
 func (n *Node) openMaintenance() error {
 	c := n.Config
 	server := replica.NewServer(n.Replicas, n.Engine, n.Repair.LocalShortage, n.Collector.Evict)

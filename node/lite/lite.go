@@ -75,7 +75,7 @@ func (n *Node) Invite(o api.InviteOptions) (token string, err error) { return n.
 // Peers returns the members of this node's region, including the node itself.
 func (n *Node) Peers() []api.Peer { return n.core.Cluster.Peers() }
 
-// Drain copies the node's data to other nodes, and makes it leave the mesh for good. If some data cannot be copied,
+// Drain copies the node's data to other nodes, and makes it leave the mesh. If some data cannot be copied,
 // it fails with api.ErrNotDrained and the node stays, unless o.Force is set.
 func (n *Node) Drain(ctx context.Context, o api.DrainOptions) (api.DrainStatus, error) {
 	return n.core.Drainer.Drain(ctx, o, nil)

@@ -78,15 +78,15 @@ func (t *Tracker) Reader(root protocol.CID, r io.Reader) io.Reader {
 
 // leafStreamer is a Tracker's Getter that reads raw blocks from another source.
 type leafStreamer struct {
-	Tracker *Tracker
+	tracker *Tracker
 	leaves  storage.Getter
 }
 
 func (s leafStreamer) Get(ctx context.Context, c protocol.CID) ([]byte, error) {
 	if c.Codec() == protocol.CodecRaw {
-		return s.Tracker.getFrom(ctx, s.leaves, c)
+		return s.tracker.getFrom(ctx, s.leaves, c)
 	}
-	return s.Tracker.Get(ctx, c)
+	return s.tracker.Get(ctx, c)
 }
 
 // GetTail implements storage.TailGetter.

@@ -15,7 +15,10 @@ type Launcher func(context.Context, *Launch) (log []byte, err error)
 
 // A Hook surrounds the runs of tasks that a node's worker starts. It calls next, unless it runs the task in another
 // way. It passes values to a Launcher in the context.
-type Hook func(ctx context.Context, w Work, next func(context.Context, Work) (Output, error)) (Output, error)
+type Hook func(ctx context.Context, w Work, next RunFunc) (Output, error)
+
+// A RunFunc runs a task, as Runner.Run does.
+type RunFunc func(context.Context, Work) (Output, error)
 
 // Launch is one start of a program, and a Launcher's view of the task. The steps of a stage may start at the same time.
 type Launch struct {
@@ -95,7 +98,7 @@ type Summary struct {
 	// Commands counts the shell commands whose whole reports are in the output, and FailedCommands those that failed.
 	Commands, FailedCommands int
 	FailedStatus             int    // the exit status of a failed command
-	Reason                   string // why that has failed, if the status does not say
+	Reason                   string // why that command has failed, if the status does not say
 }
 
 // Record adds a summary to the task's outcome.

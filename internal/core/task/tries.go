@@ -60,7 +60,8 @@ func (t *running) describeAttempt(ctx context.Context, err error) string {
 // retriesErrors reports whether the worker handles an error of a program like a failed command. It leaves that of a
 // rank to the coordinator, because the other ranks have ended.
 func (t *running) retriesErrors() bool {
-	return t.w.Manifest.CountsAttempts() && t.w.Manifest.Ranks.Nodes == 0
+	isRank := t.w.Manifest.Ranks.Nodes > 0 && len(t.stage.Steps) > 0
+	return t.w.Manifest.CountsAttempts() && !isRank
 }
 
 func (t *running) lastAttempt() bool { return t.attempt >= t.w.Manifest.Policy.Tries }

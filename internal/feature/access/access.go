@@ -9,6 +9,7 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/core"
 	"github.com/meshnode/meshnode/internal/core/job/service"
 	"github.com/meshnode/meshnode/internal/core/net/pipes"
@@ -33,7 +34,7 @@ type Service struct {
 	node *core.Node
 }
 
-// New returns a Service that can only find jobs. If closed is set, it lets nobody into the scripts on this node.
+// New returns a Service that can only find jobs. If closed is set, no member can enter the scripts on this node.
 func New(n *core.Node, closed bool) *Service {
 	finder := &locate.Finder{Checker: n.Delegations, Store: n.Store, Batch: n.Batch, Members: n.Mesh.Admitted, Polls: &locate.Polls{}}
 	server := sshserver.NewServer(func(id peer.ID) bool { return id == n.Mesh.ID() || n.Mesh.IsMember(id) })
@@ -76,27 +77,31 @@ func (s *Service) close() error {
 	return nil
 }
 
-// hook is the task.Hook that opens the way into each script. A replica is checked through it too.
-func (s *Service) hook(ctx context.Context, w task.Work, next func(context.Context, task.Work) (task.Output, error)) (task.Output, error) {
+// hook is the task.Hook that opens the way into each script.
+func (s *Service) hook(ctx context.Context, w task.Work, next task.RunFunc) (task.Output, error) {
 	if !w.Manifest.Traits().Scripts {
 		return next(ctx, w)
 	}
 	cfg := s.Server.Attach(w.Job, w.Manifest, w.Task)
-	if cfg == nil {
-		return next(ctx, w)
+	if replica := s.node.Engine.ReplicaHost().Find(w.Job, w.Task); replica != nil && cfg != nil {
+		cfg = withChecks(cfg, replica, w.Note)
 	}
+	return next(scriptrun.WithAccess(ctx, cfg), w)
+}
 
-	checked := *cfg
-	checked.Offer = func(t *attach.Task) {
+// withChecks extends the way into a replica, so that its checks begin when it starts.
+func withChecks(cfg *attach.Config, replica *service.Run, note func(text string)) *attach.Config {
+	extended := *cfg
+	extended.Offer = func(t *attach.Task) {
 		cfg.Offer(t) // first, so that a ready replica can be entered
 		dial := func(ctx context.Context) (net.Conn, error) {
 			conn, err := t.Connect(ctx, cfg.Port)
 			if errors.Is(err, attach.ErrNotListening) {
-				return nil, service.ErrNotListening
+				return nil, cause.Mark(err, service.ErrNotListening)
 			}
 			return conn, err
 		}
-		s.node.Engine.ReplicaHost().Started(w.Job, w.Task, dial, w.Note)
+		replica.Started(dial, note)
 	}
-	return next(scriptrun.WithAccess(ctx, &checked), w)
+	return &extended
 }

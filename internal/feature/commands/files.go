@@ -21,7 +21,8 @@ const keepSets = 8
 // shareFiles adds to shipped the files that all commands of its job share: the job's file set, and
 // what the jobs before a script returned. They stay on the disk until release is called.
 func (c *commandLaunch) shareFiles(ctx context.Context, shipped []subprocess.File) (files command.Files, release func(), err error) {
-	m, releaseSet, releaseAfter := c.manifest, func() {}, func() {}
+	m := c.manifest
+	releaseSet, releaseAfter := func() {}, func() {}
 	files = command.Files{Shipped: shipped, Owner: fmt.Sprint(c.owner)}
 	if at := slices.IndexFunc(c.Program.Files, func(f protocol.File) bool { return f.Name == protocol.FileSetName }); at >= 0 {
 		root := c.Program.Files[at].CID

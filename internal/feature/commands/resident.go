@@ -64,7 +64,8 @@ func (c *commandLaunch) residentTask(ctx context.Context) (work *resident.Task, 
 // equivalent to that one. They may belong to other jobs of the same submitter. A sandbox lets the
 // worker read the given paths, which env must name.
 func (c *commandLaunch) residentWorker(p *protocol.Program, env []string, readable ...string) (key string, start subprocess.Runner) {
-	m, h, owner, grant, get := c.manifest, c.host, c.owner, c.Work.Grant, c.Blocks // the worker outlives the task
+	m, h := c.manifest, c.host
+	owner, grant, get := c.owner, c.Work.Grant, c.Blocks // the worker outlives the task, so it must not keep c
 	env = c.withNode(env)
 	if h.Tenants.Confines() {
 		c.MarkPersonal()

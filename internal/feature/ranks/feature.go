@@ -35,8 +35,8 @@ func Feature(n *core.Node, host *commands.Host, cfg Config) (f core.Feature, noN
 	return f, nil
 }
 
-// hook is the task.Hook that leads the scripts with ranks. No later hook sees those.
-func (s *Service) hook(ctx context.Context, w task.Work, next func(context.Context, task.Work) (task.Output, error)) (task.Output, error) {
+// hook is the task.Hook that leads the scripts with ranks. No later hook sees such a script.
+func (s *Service) hook(ctx context.Context, w task.Work, next task.RunFunc) (task.Output, error) {
 	joinsReports := len(w.Manifest.Stages[w.Task.Stage].Steps) == 0
 	if w.Manifest.Ranks.Nodes == 0 || joinsReports {
 		return next(ctx, w)

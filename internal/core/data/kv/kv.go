@@ -47,7 +47,7 @@ func valueOf(e *protocol.Entry) api.Value {
 	return api.Value{Key: e.Key, Value: e.Value, At: time.UnixMicro(e.Stamp.At), By: e.Stamp.By, Deleted: e.Deleted}
 }
 
-// Get returns the value of a key. It fails with api.ErrNoKey, api.ErrInput and ErrUnreachable.
+// Get returns the value of a key. It fails with api.ErrNoKey, api.ErrInput and api.ErrUnreachable.
 func (s *Store) Get(ctx context.Context, key string) (api.Value, error) {
 	name, err := valueName(key)
 	if err != nil {
@@ -63,7 +63,7 @@ func (s *Store) Get(ctx context.Context, key string) (api.Value, error) {
 	return valueOf(e), nil
 }
 
-// Put sets the value of a key unconditionally. It fails with api.ErrInput, api.ErrUnreachable and ErrMaybe.
+// Put sets the value of a key unconditionally. It fails with api.ErrInput, api.ErrUnreachable and api.ErrMaybe.
 func (s *Store) Put(ctx context.Context, key string, value []byte) (api.Value, error) {
 	return s.change(ctx, "putting", key, value, nil)
 }
@@ -84,7 +84,7 @@ func (s *Store) Delete(ctx context.Context, key string) error {
 
 // CompareAndSwap sets a key to value if its current value is old. A nil old means that the key must
 // not exist, and a nil value deletes it. On a mismatch, CompareAndSwap returns the current value
-// and ErrChanged. It also fails as Put does.
+// and api.ErrChanged. It also fails as Put does.
 func (s *Store) CompareAndSwap(ctx context.Context, key string, old, value []byte) (api.Value, error) {
 	var seen api.Value
 	v, err := s.change(ctx, "swapping", key, value, func(is *protocol.Entry) (*protocol.Entry, error) {
@@ -125,7 +125,7 @@ func (s *Store) change(ctx context.Context, doing, key string, value []byte, cha
 }
 
 // List returns the keys that begin with a prefix, in order. Each value was current at some moment
-// during the call, but the list is not a snapshot. List fails with ErrUnreachable.
+// during the call, but the list is not a snapshot. List fails with api.ErrUnreachable.
 func (s *Store) List(ctx context.Context, prefix string) ([]api.Value, error) {
 	all, err := s.entries.List(ctx, protocol.SpaceValues, prefix)
 	if err != nil {

@@ -7,7 +7,6 @@ package service
 
 import (
 	"context"
-	"net"
 	"slices"
 	"sync"
 
@@ -20,7 +19,7 @@ import (
 
 // Host holds the replicas on one node.
 type Host struct {
-	// Connections counts the open connections to a task's ports. It must be set before a replica is added.
+	// Connections counts the open connections to a task's ports. It must be set before any Run.Started.
 	Connections func(job protocol.CID, k protocol.Key) int
 	// Sent counts the bytes that a task has sent to the clients of its port, and the answers that it has begun.
 	// It must be set likewise.
@@ -77,15 +76,11 @@ func (h *Host) setState(r *Run, state protocol.ReplicaState) (previous protocol.
 	return previous
 }
 
-// Started begins the checks of a script that now runs, if it is a replica. The function dial connects to its port,
-// and note adds a line to its live log.
-func (h *Host) Started(job protocol.CID, k protocol.Key, dial func(context.Context) (net.Conn, error), note func(text string)) {
+// Find returns the run of a replica that has been added, or nil.
+func (h *Host) Find(job protocol.CID, k protocol.Key) *Run {
 	h.mu.Lock()
-	r := h.runs[runKey{job, k}]
-	h.mu.Unlock()
-	if r != nil {
-		r.begin(script{dial: dial, note: note})
-	}
+	defer h.mu.Unlock()
+	return h.runs[runKey{job, k}]
 }
 
 // Serve is the handler of ReplicasCall. Every member may see a job's status, so it checks no right.

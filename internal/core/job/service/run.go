@@ -3,6 +3,7 @@ package service
 import (
 	"context"
 	"errors"
+	"net"
 	"time"
 
 	"github.com/meshnode/meshnode/internal/base/lifetime"
@@ -33,6 +34,12 @@ type Run struct {
 type script struct {
 	dial dialFunc
 	note func(text string) // adds a line to its live log
+}
+
+// Started begins the checks of a replica whose script now runs. The function dial connects to its port, and note adds
+// a line to its live log.
+func (r *Run) Started(dial func(context.Context) (net.Conn, error), note func(text string)) {
+	r.begin(script{dial: dial, note: note})
 }
 
 // begin starts the checks. It does not block.

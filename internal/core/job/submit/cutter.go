@@ -26,7 +26,9 @@ func Cutter(s *api.StageSpec, parquet ParquetCutter) (cut CutFunc, key string) {
 		return storage.CutInputs, ""
 	}
 	if format, isCSV := ops.CSVFormat(s.Steps[0].Func, []byte(s.Steps[0].Args)); isCSV {
-		return func(ctx context.Context, g storage.Getter, p storage.Putter, inputs []storage.Source, cut storage.Cut) (protocol.CID, protocol.SplitTable, error) {
+		return func(
+			ctx context.Context, g storage.Getter, p storage.Putter, inputs []storage.Source, cut storage.Cut,
+		) (protocol.CID, protocol.SplitTable, error) {
 			cut.CSV = &format
 			return storage.CutInputs(ctx, g, p, inputs, cut)
 		}, fmt.Sprintf("%#v", format)
@@ -34,7 +36,9 @@ func Cutter(s *api.StageSpec, parquet ParquetCutter) (cut CutFunc, key string) {
 	if s.Steps[0].Func != ops.ParquetOp {
 		return storage.CutInputs, ""
 	}
-	return func(ctx context.Context, g storage.Getter, p storage.Putter, inputs []storage.Source, cut storage.Cut) (protocol.CID, protocol.SplitTable, error) {
+	return func(
+		ctx context.Context, g storage.Getter, p storage.Putter, inputs []storage.Source, cut storage.Cut,
+	) (protocol.CID, protocol.SplitTable, error) {
 		if parquet == nil {
 			return "", protocol.SplitTable{}, fmt.Errorf("%w: %w; submit the job on another node", api.ErrInput, ops.ErrNoParquet)
 		}

@@ -25,7 +25,7 @@ const tableBucket = 11
 // recordCopies is the number of nodes that store each provider record.
 const recordCopies = 8
 
-// newDHT starts the mesh's private Kademlia DHT. It finds members whose known addresses fail, and
+// newDHT starts the mesh's private Kademlia DHT. It finds members that have no known address, and
 // holds provider records. Its value store is disabled because nothing uses it.
 func newDHT(h host.Host, member func(peer.ID) bool, refresh bool) (*dht.IpfsDHT, error) {
 	opts := []dht.Option{

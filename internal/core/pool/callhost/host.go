@@ -57,10 +57,10 @@ type Config struct {
 	Stat     submit.StatFunc // finds the directories that workers mount
 }
 
-// Commands runs the workers that are no Go functions.
+// Commands runs the workers that are not Go functions.
 type Commands interface {
 	StartWorker(context.Context, Worker) (calls.Program, error)
-	// ConfinementOf returns that of the command which has made a request, unless the node's owner has made it.
+	// ConfinementOf describes the sandbox of the command that has made a request. The node's owner is not confined.
 	ConfinementOf(context.Context) (_ protocol.Confinement, confined bool)
 }
 
@@ -77,7 +77,7 @@ type Worker struct {
 
 // Host runs and opens call sessions. It implements calls.Host.
 type Host struct {
-	// Commands is set before the node starts, if that offers to run any.
+	// Commands must be set before the node starts, if the node offers to run commands.
 	Commands Commands
 
 	cfg       Config

@@ -8,7 +8,7 @@
 //
 // A worker holds one of its node's slots while it runs calls (see [Host]). When idle, it releases
 // the slot but stays alive until the session ends, so that the next call starts quickly.
-// [StartCommand] runs a shell command as a worker.
+// Package callworker runs a shell command as a worker.
 //
 // The wire format is described in frame.go and docs/design/protocol.md.
 //

@@ -104,7 +104,7 @@ func (e *Command) WithPlace(f File, name string) File {
 	return f
 }
 
-// MarkKilled records that a command was killed because it exceeded a limit.
+// MarkKilled records that a command was stopped, or killed for exceeding a limit.
 func (o *Outcome) MarkKilled(signal syscall.Signal, reason string) {
 	o.Exit = -1
 	o.Signal = int(signal)
@@ -114,4 +114,5 @@ func (o *Outcome) MarkKilled(signal syscall.Signal, reason string) {
 // StoppedReason is the Outcome.Reason of a script that its job no longer needs.
 const StoppedReason = "it was stopped before it had finished"
 
+// IsWithin reports whether a clean, slash-separated name is dir or lies below it.
 func IsWithin(name, dir string) bool { return dir == "." || strings.HasPrefix(name+"/", dir+"/") }

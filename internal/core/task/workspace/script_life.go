@@ -23,7 +23,7 @@ type ScriptStart struct {
 	Secrets []string // see Shown
 	// HasLogFiles means that some outputs are copies of what the script prints. They are complete only after Flush.
 	HasLogFiles bool
-	// Flush waits for what the script has printed. It may be used from one other goroutine, until Ending.
+	// Flush waits for what the script has printed. It may be used from one other goroutine, until the script ends.
 	Flush program.Flush
 }
 

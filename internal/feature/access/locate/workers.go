@@ -33,7 +33,7 @@ func (f *Finder) workers(st api.JobStatus) []peer.ID {
 
 // nodesOfRank returns the nodes on which a rank other than the first may be running.
 func (f *Finder) nodesOfRank(ctx context.Context, st api.JobStatus, k protocol.Key, rank int) (nodes []peer.ID) {
-	for _, a := range f.Attempts(ctx, st.Job, f.workers(st)) {
+	for _, a := range f.attempts(ctx, st) {
 		if a.Task == k.String() && rank < len(a.Ranks) {
 			nodes = append(nodes, a.Ranks[rank].Node)
 		}
@@ -58,8 +58,7 @@ func (f *Finder) respondingNodes(st api.JobStatus) []peer.ID {
 func (f *Finder) ask(ctx context.Context, nodes []peer.ID, q sshserver.Request) []*sshserver.Response {
 	responses := make([]*sshserver.Response, len(nodes))
 	fanout.Each(len(nodes), nodes, func(i int, id peer.ID) {
-		isOld := id != f.Cluster.ID() && f.Cluster.Connected(id) && !f.Cluster.Wire.Has(id, protocol.FeatureAccess)
-		if isOld { // it would count the call as malformed
+		if f.lacksAccess(id) {
 			return
 		}
 		if a, err := rpc.Ask(ctx, f.Cluster.Wire, id, sshserver.Call, &q, cluster.BroadcastWait); err == nil {
@@ -67,6 +66,16 @@ func (f *Finder) ask(ctx context.Context, nodes []peer.ID, q sshserver.Request) 
 		}
 	})
 	return responses
+}
+
+// lacksAccess reports whether a node is lite, or of an early release. It would count a call about scripts as malformed.
+func (f *Finder) lacksAccess(id peer.ID) bool {
+	return id != f.Cluster.ID() && f.Cluster.Connected(id) && !f.Cluster.Wire.Has(id, protocol.FeatureAccess)
+}
+
+// attempts asks a job's workers for the ranks of its scripts.
+func (f *Finder) attempts(ctx context.Context, st api.JobStatus) []api.Attempt {
+	return f.Attempts(ctx, st.Job, slices.DeleteFunc(slices.Clone(f.workers(st)), f.lacksAccess))
 }
 
 // nodeOf returns the node on which a task can be entered. It fails with sshserver.ErrNotRunning and api.ErrNoAccess.
@@ -112,7 +121,7 @@ func (f *Finder) nameOf(id peer.ID) string {
 // AddAttempts adds the running attempts to the status of a job with ranks.
 func (f *Finder) AddAttempts(ctx context.Context, st *api.JobStatus) {
 	if st.Ranks.Nodes > 0 && !st.State.Ended() {
-		st.Attempts = f.Attempts(ctx, st.Job, f.workers(*st))
+		st.Attempts = f.attempts(ctx, *st)
 	}
 }
 

@@ -10,9 +10,6 @@ import (
 	"github.com/meshnode/meshnode/protocol"
 )
 
-// A replica of a service may run for a year, and start any number of times. It therefore has no report, checkpoint
-// or leftovers, and leaves only its log, which is bounded.
-
 // replicaHook keeps a replica away from the stores of checkpoints and leftovers. A replica may run for a year, and
 // start any number of times, so it leaves only its log, which is bounded.
 func replicaHook(_ context.Context, s *scriptRun) (cleanup func(), err error) {

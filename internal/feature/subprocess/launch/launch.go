@@ -1,5 +1,5 @@
 // Package launch has what the launchers of modules and of commands share: it fetches a program's files, connects a
-// subprocess to its task, and accounts for what that uses.
+// subprocess to its task, and accounts for what the subprocess uses.
 package launch
 
 import (

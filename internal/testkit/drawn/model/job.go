@@ -136,7 +136,8 @@ func (j *Job) fits(n *Node) bool {
 	isChosen := !j.Op.Has(story.On) || j.Op.Value(story.On) == n.Name()
 	hasGPU := !j.Op.Has(story.GPU) || n.Has(story.GPUs)
 	hasFeature := !n.Has(story.Lite) || j.Kind() == story.Call || j.Kind() == story.Map
-	return n.Slots() >= j.slots() && isChosen && hasGPU && hasFeature
+	hasRoom := n.Slots() >= j.slots() && hasGPU
+	return hasRoom && isChosen && hasFeature
 }
 
 // workers returns the members that could run a job. Ranks, maps and each --on stay in their region.
