@@ -9,7 +9,6 @@ import (
 
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/scheduler/internal/lists"
-	"github.com/meshnode/meshnode/scheduler/internal/member"
 )
 
 // A failure must not destroy a success or a live run that its author did not know of. Any node that has such
@@ -107,7 +106,7 @@ func (s *Steward) objectToEnd(now time.Time, end *protocol.Fact, w Witness, o *o
 		return len(s.plan.Manifest.Stages[k.Stage].Steps) > 0 && !s.plan.succeeded(k) && !s.plan.withdrawn(k)
 	}
 
-	for _, k := range s.ownRuns(w) {
+	for _, k := range w.Live() {
 		if !contradicts(k) {
 			continue
 		}
@@ -144,16 +143,6 @@ func (s *Steward) objectToEnd(now time.Time, end *protocol.Fact, w Witness, o *o
 	}
 }
 
-// ownRuns returns the tasks that run on this node. A later rank outlasts the node of its first, so it proves nothing
-// while that is away.
-func (s *Steward) ownRuns(w Witness) []protocol.Key {
-	return slices.DeleteFunc(w.Live(), func(k protocol.Key) bool {
-		first := w.FirstRank(k)
-		_, isLive := member.Find(s.cluster.live, first)
-		return first != "" && first != s.self && !isLive
-	})
-}
-
 // defend voids the failures of a task that runs here. A later rank may be left over from the very attempt that has
 // failed, so it leaves a failure of its own first rank's node to that node.
 func (s *Steward) defend(k protocol.Key, w Witness, o *objection) {
@@ -171,7 +160,7 @@ func (s *Steward) defendAttempts(w Witness, o *objection) {
 	if s.plan.Manifest.Ranks.Nodes == 0 {
 		return
 	}
-	for _, k := range s.ownRuns(w) {
+	for _, k := range w.Live() {
 		if !s.plan.succeeded(k) {
 			s.defend(k, w, o)
 		}
@@ -233,6 +222,7 @@ func (s *Steward) Reopened(now time.Time) {
 	s.plan.After.forget()
 	if f := s.plan.Ledger.Fact(protocol.Reopened); f != nil {
 		s.history.note(now, protocol.Event{Kind: protocol.EventReopened, Peer: f.By, Text: f.Text})
+		s.retries.voided(now, f.Voids)
 	}
 }
 

@@ -2,6 +2,7 @@ package scheduler
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -22,6 +23,10 @@ const (
 	minInputBackoff = 250 * time.Millisecond
 	maxInputBackoff = 10 * time.Second
 )
+
+// leftoverWait is how long a later rank may outlast the claim of its first rank's node. It goes on voiding failures
+// meanwhile, because that node may still return.
+const leftoverWait = 30 * time.Second
 
 // inputBackoff is the retry state of a task that could not read an input.
 type inputBackoff struct {
@@ -45,6 +50,7 @@ type retries struct {
 
 	failedAt  map[protocol.Key]time.Time    // the last failure of each task
 	attempts  map[protocol.Key]time.Time    // when the next attempt of a task is due
+	leftovers map[protocol.Key]time.Time    // until when a rank that has voided a task's failure may last
 	inputs    map[protocol.Key]inputBackoff // tasks that could not read an input
 	unchecked map[protocol.Key]bool         // such failures that checkInputs has not seen yet
 
@@ -59,6 +65,7 @@ func newRetries(s *Steward) *retries {
 		plan: s.plan, cluster: s.cluster, claims: s.claims, space: s.space, blame: failure.NewBlame(s.plan.Manifest),
 		failedAt:    map[protocol.Key]time.Time{},
 		attempts:    map[protocol.Key]time.Time{},
+		leftovers:   map[protocol.Key]time.Time{},
 		inputs:      map[protocol.Key]inputBackoff{},
 		unchecked:   map[protocol.Key]bool{},
 		delivered:   map[peer.ID]time.Time{},
@@ -154,7 +161,20 @@ func (r *retries) received(now time.Time, receipt *protocol.Receipt) {
 
 // delayed reports whether task k must not be retried yet.
 func (r *retries) delayed(now time.Time, k protocol.Key) bool {
-	return r.inputs[k].until.After(now) || r.attempts[k].After(now) || r.awaitsVerdict(now, k)
+	isEarly := r.inputs[k].until.After(now) || r.attempts[k].After(now) || r.leftovers[k].After(now)
+	return isEarly || r.awaitsVerdict(now, k)
+}
+
+// voided delays the tasks with ranks whose failures have been voided. Only a first rank is claimed, so the run that has
+// voided them may be unknown here, and would void the failure of each further attempt too.
+func (r *retries) voided(now time.Time, voids *protocol.Voids) {
+	if voids == nil || r.plan.Manifest.Ranks.Nodes < 2 {
+		return
+	}
+	maps.DeleteFunc(r.leftovers, func(_ protocol.Key, until time.Time) bool { return !until.After(now) })
+	for _, v := range voids.Receipts {
+		r.leftovers[v.Task] = now.Add(leftoverWait)
+	}
 }
 
 // awaitsVerdict reports whether task k would have been given up, if this node could not be cut off. Further runs would

@@ -175,6 +175,9 @@ func (r *retries) whyPatient(now time.Time, k protocol.Key) wait {
 	if r.awaitsVerdict(now, k) {
 		return wait{fmt.Sprintf("task %s has failed, and the job fails soon unless other nodes return", k), protocol.CauseOther}
 	}
+	if r.leftovers[k].Sub(now) > RestEvery {
+		return wait{fmt.Sprintf("task %s has failed, but a rank of an earlier attempt may still be running", k), protocol.CauseOther}
+	}
 	failedAt, hasFailed := r.failedAt[k]
 	if !hasFailed || now.Sub(failedAt) < idleDelay || r.inputs[k].times > 0 {
 		return wait{}
