@@ -105,10 +105,10 @@ func (e *Command) WithPlace(f File, name string) File {
 }
 
 // MarkKilled records that a command was stopped, or killed for exceeding a limit.
-func (o *Outcome) MarkKilled(signal syscall.Signal, reason string) {
-	o.Exit = -1
-	o.Signal = int(signal)
-	o.Reason = reason
+func (e *Outcome) MarkKilled(signal syscall.Signal, reason string) {
+	e.Exit = -1
+	e.Signal = int(signal)
+	e.Reason = reason
 }
 
 // StoppedReason is the Outcome.Reason of a script that its job no longer needs.
