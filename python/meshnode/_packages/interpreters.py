@@ -22,7 +22,8 @@ from . import wheel_tags
 VERSION = "%d.%d" % sys.version_info[:2]
 EXECUTABLE = f"bin/python{VERSION}"
 
-# Lists the path to replace in an installation, and its links; see the Go package internal/feature/environments/relocate.
+# Lists the path to replace in an installation, and its links; see the Go package
+# internal/feature/environments/relocate.
 MANIFEST = ".meshnode-links"
 
 # The variable in which a worker's command has an Offer.
