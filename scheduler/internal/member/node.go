@@ -108,7 +108,8 @@ func (n *Node) obstacle(needs protocol.Needs) (protocol.Lack, string) {
 	}
 	for _, k := range needs.Kinds {
 		if !slices.Contains(n.Has.Kinds, k) {
-			if k == protocol.Exec {
+			isLite := len(n.Has.Kinds) > 0 && !slices.Contains(n.Has.Kinds, protocol.Wasm) // no flag would help
+			if k == protocol.Exec && !isLite {
 				return protocol.LackExec, "it does not allow exec (start it with --sandbox or --allow-exec)"
 			}
 			return protocol.LackOther, fmt.Sprintf("it runs no %s programs", k)

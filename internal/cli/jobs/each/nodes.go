@@ -170,6 +170,8 @@ func (s *selection) problem(p api.Peer) string {
 		return "is in the region " + render.Printable(p.Region) + "; run the command on a node there"
 	case !p.Live():
 		return "is unreachable"
+	case len(p.Kinds) > 0 && !slices.Contains(p.Kinds, protocol.Exec) && !slices.Contains(p.Kinds, protocol.Wasm):
+		return "is a lite node, which runs no commands"
 	case len(p.Kinds) > 0 && !slices.Contains(p.Kinds, protocol.Exec):
 		return "does not allow commands; start it with --sandbox or --allow-exec"
 	case len(p.Kinds) > 0 && s.needsImages && !slices.Contains(p.Capabilities, protocol.LabelImages):

@@ -66,7 +66,8 @@ func checkProcess(h Home, last *LastError, now time.Time) (f Finding, runs bool)
 		return problem("node", Bad, err.Error(), "run this as the user who runs the node, or choose another --dir"), false
 	case used:
 		return problem("node", Bad, "a node has "+h.Dir+" open but does not answer yet: it is starting, waiting to be admitted, or hung",
-			"check its output (--log-level info shows more); if it hangs, kill its process"), true
+			"check its output (--log-level info shows more); if it hangs, kill its process; "+
+				"a node inside a Go program never answers without package node/socket, so ask another member then"), true
 	}
 	text := "no node is running in " + h.Dir
 	if last != nil {
