@@ -59,10 +59,10 @@ func (n *Node) DialJob(ctx context.Context, ref TaskRef, port int) (net.Conn, er
 // asCaller is like whileRunning, and passes on whose request ctx belongs to: the owner's, or a task's.
 func asCaller[T any](ctx context.Context, n *Node, wait func(context.Context, *caller.Caller) (T, error)) (T, error) {
 	return whileRunning(ctx, n, func(ctx context.Context) (result T, err error) {
-		if n.access.Callers == nil {
+		if n.features.access.Callers == nil {
 			return result, lacks("entering scripts")
 		}
-		err = n.access.Callers.Do(ctx, func(ctx context.Context, c *caller.Caller) (err error) {
+		err = n.features.access.Callers.Do(ctx, func(ctx context.Context, c *caller.Caller) (err error) {
 			result, err = wait(ctx, c)
 			return err
 		})

@@ -127,3 +127,6 @@ func removalResult(r Removed, err error) (Removed, error) {
 	r.LetIn = nonNil(r.LetIn)
 	return r, nil
 }
+
+// nonNil makes a list encode as [] instead of null.
+func nonNil[T any](list []T) []T { return append([]T{}, list...) }

@@ -19,7 +19,7 @@ type Batch struct {
 }
 
 // Batch returns the node's access to jobs of shell commands.
-func (n *Node) Batch() *Batch { return &Batch{n.core.Batch, n.leftovers} }
+func (n *Node) Batch() *Batch { return &Batch{n.core.Batch, n.features.leftovers} }
 
 // Commands returns the current state of a job's commands, in order. For a retry, they include the
 // commands that earlier jobs ran successfully.

@@ -45,20 +45,20 @@ func (n *Node) Checkup(ctx context.Context) []Finding {
 	f := checkup.Facts{
 		Self: n.ID(), Version: n.core.Config.Version, Exec: n.cfg.AllowExec, Guards: subprocess.SystemGuards(),
 		GPUs: n.cfg.GPUs, GPUError: n.cfg.GPUError,
-		Sandbox:   n.tenants.Describe(),
-		NoMounts:  n.noMounts,
-		NoImages:  n.noImages,
+		Sandbox:   n.features.tenants.Describe(),
+		NoMounts:  n.features.noMounts,
+		NoImages:  n.features.noImages,
 		Resources: checkup.Resources{Slots: n.core.Config.Slots, Cores: runtime.NumCPU(), Promised: n.core.Config.Memory, Memory: machine.Memory(), Group: cgroup.OwnLimits()},
 
-		NoRankNetwork: n.noRankNetwork,
+		NoRankNetwork: n.features.noRankNetwork,
 		Cgroups:       cgroups,
 		NoCgroups:     noCgroups,
 		Layers:        layers,
 		NoLayers:      noLayers,
 	}
 	incomplete := n.askMembers(ctx, &f)
-	if n.tenants.Confines() && len(f.GPUs) > 0 {
-		confined := n.tenants.Guard(n.commands.Residents.Run, tenant.Tenant{Name: n.ID().String(), Sealed: true})
+	if n.features.tenants.Confines() && len(f.GPUs) > 0 {
+		confined := n.features.tenants.Guard(n.features.commands.Residents.Run, tenant.Tenant{Name: n.ID().String(), Sealed: true})
 		f.Driver = n.driverTrial.Findings(ctx, confined, f.GPUs[0], n.core.Pause.State() != nil)
 	}
 	f.Future.Names, f.Future.Ahead = n.core.Entries.Future()
@@ -80,10 +80,10 @@ func (n *Node) Checkup(ctx context.Context) []Finding {
 	f.Store.Full = n.core.Store.Room()
 
 	findings := incomplete.Mark(f.Findings())
-	if n.events == nil {
+	if n.features.events == nil {
 		return findings
 	}
-	return append(findings, n.events.Findings()...)
+	return append(findings, n.features.events.Findings()...)
 }
 
 // askMembers adds the facts that other members know, and returns the checks that lack their answers.
@@ -95,11 +95,11 @@ func (n *Node) askMembers(ctx context.Context, f *checkup.Facts) checkup.Incompl
 	var allJobs, allActors, allCopies bool
 	others := n.core.Cluster.Sources(nil)
 	wg.Go(func() { stalled, allJobs = n.core.Jobs.Stalled(ctx) })
-	wg.Go(func() { f.Actors, allActors = n.actors.Unavailable(ctx) })
-	wg.Go(func() { f.Short, allCopies = n.short(ctx) })
+	wg.Go(func() { f.Actors, allActors = n.features.actors.Unavailable(ctx) })
+	wg.Go(func() { f.Short, allCopies = n.core.Short(ctx) })
 	wg.Go(func() { f.Exposure = n.Exposure(ctx) })
 	if len(n.core.Cluster.Marks().Portables()) > 0 {
-		wg.Go(func() { f.PortableActors = n.actors.Needing(ctx, n.core.Cluster.Portable) })
+		wg.Go(func() { f.PortableActors = n.features.actors.Needing(ctx, n.core.Cluster.Portable) })
 	}
 	f.Clocks = n.core.Engine.SampleClocks(ctx, others)
 	wg.Wait()

@@ -160,7 +160,7 @@ func (n *Node) HoldStored(ctx context.Context, roots []protocol.CID) (held []boo
 // It stays while a process holds a shared flock on its parent. Progress may be nil. CacheFiles fails with ErrInput
 // and ErrNotFound.
 func (n *Node) CacheFiles(ctx context.Context, q api.CachedFiles, progress Progress) (dir string, err error) {
-	return n.environments.Serve(ctx, n.tenants, q, progress)
+	return n.features.environments.Serve(ctx, n.features.tenants, q, progress)
 }
 
 // ExportFileSet writes a stored directory to w as a tar file. It fails with ErrNotFound.

@@ -16,7 +16,7 @@ type EventCounts = api.EventCounts
 // it last had a listener, and then with new ones. It returns when each fails or falls thousands of events behind,
 // ctx is done or the node stops. It fails with ErrInput if last is negative.
 func (n *Node) Events(ctx context.Context, last int, each func(MeshEvent) error) error {
-	if n.events == nil {
+	if n.features.events == nil {
 		return lacks("events")
 	}
 	ctx, cancel := context.WithCancel(ctx)
@@ -24,7 +24,7 @@ func (n *Node) Events(ctx context.Context, last int, each func(MeshEvent) error)
 	stop := context.AfterFunc(n.core.Group.Context(), cancel)
 	defer stop()
 
-	err := n.events.Follow(ctx, last, each)
+	err := n.features.events.Follow(ctx, last, each)
 	if stopped := n.core.Group.Err(); stopped != nil {
 		return stopped
 	}
@@ -34,8 +34,8 @@ func (n *Node) Events(ctx context.Context, last int, each func(MeshEvent) error)
 // EventCounts returns the sums of the recorded events. The node then records events for 15 minutes, even without
 // another listener.
 func (n *Node) EventCounts() EventCounts {
-	if n.events == nil {
+	if n.features.events == nil {
 		return EventCounts{}
 	}
-	return n.events.Counts()
+	return n.features.events.Counts()
 }

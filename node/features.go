@@ -26,23 +26,23 @@ import (
 // This file gives each feature its part of the node's configuration. The list of features is in services.go.
 
 // newCommands returns the host of native programs, which other features extend.
-func (n *Node) newCommands() *commands.Host {
-	c, cfg := n.core, n.core.Config
+func (fs *featureSet) newCommands() *commands.Host {
+	c, cfg := fs.core, fs.core.Config
 	cgroups, _ := cgroup.Delegated() // Checkup reports the error
 	pool := subprocess.NewPool(subprocess.Config{
-		Size: cfg.Slots, Dir: cfg.Path(workersDir), Logger: cfg.Logger, Confined: n.tenants.Confines(), Cgroups: cgroups,
+		Size: cfg.Slots, Dir: cfg.Path(workersDir), Logger: cfg.Logger, Confined: fs.tenants.Confines(), Cgroups: cgroups,
 	})
 
 	run := pool.Run
 	switch {
 	case cfg.Faults.Shell != nil:
 		run = command.Simulator{Shell: cfg.Faults.Shell, Dir: cfg.Path(core.ScratchDir)}.Run
-	case n.cfg.Guests != nil:
-		run = n.cfg.Guests.Pool.Run
+	case fs.cfg.Guests != nil:
+		run = fs.cfg.Guests.Pool.Run
 	}
 	return commands.New(commands.Config{
 		Children:  launch.New(launch.Config{Run: run, Dir: cfg.Path(core.TasksDir), Memory: resource.NewBudget(cfg.Memory), Usage: c.Usage}),
-		Residents: pool, Tenants: n.tenants, Inputs: c.Inputs, Disk: n.cfg.TaskDisk,
+		Residents: pool, Tenants: fs.tenants, Inputs: c.Inputs, Disk: fs.cfg.TaskDisk,
 		Scripts:  &scriptrun.Runner{Scratch: c.Runner.Scratch(), Checkpoints: c.Checkpoints},
 		Node:     commands.NodeInfo{Dir: cfg.Dir, Name: c.Cluster.Name(), Memory: cfg.Memory},
 		Returned: c.Batch.Returned, Link: c.Content.LinkFile,
@@ -50,71 +50,71 @@ func (n *Node) newCommands() *commands.Host {
 }
 
 // stopChildren stops the node's child processes.
-func (n *Node) stopChildren() error {
-	_ = n.commands.Residents.Close() // the node stops in any case
+func (fs *featureSet) stopChildren() error {
+	_ = fs.commands.Residents.Close() // the node stops in any case
 	return nil
 }
 
-func (n *Node) openWasm() (core.Feature, error) { return wasm.Feature(n.commands.Children), nil }
+func (fs *featureSet) openWasm() (core.Feature, error) { return wasm.Feature(fs.commands.Children), nil }
 
-func (n *Node) openTables() (core.Feature, error) { return tables.Feature(), nil }
+func (fs *featureSet) openTables() (core.Feature, error) { return tables.Feature(), nil }
 
-func (n *Node) openCommands() (core.Feature, error) {
-	return n.commands.Feature(n.cfg.Sandbox != nil && n.cfg.Sandbox.Network), nil
+func (fs *featureSet) openCommands() (core.Feature, error) {
+	return fs.commands.Feature(fs.cfg.Sandbox != nil && fs.cfg.Sandbox.Network), nil
 }
 
-func (n *Node) openLeftovers() (core.Feature, error) {
-	c := n.core
-	n.leftovers = leftover.New(leftover.Config{Cluster: c.Cluster, Dir: c.Config.Path(leftoversDir), Lookup: c.Jobs.Lookup})
-	n.commands.Scripts.Leftovers = n.leftovers
-	return core.Feature{Run: n.leftovers.Run}, nil
+func (fs *featureSet) openLeftovers() (core.Feature, error) {
+	c := fs.core
+	fs.leftovers = leftover.New(leftover.Config{Cluster: c.Cluster, Dir: c.Config.Path(leftoversDir), Lookup: c.Jobs.Lookup})
+	fs.commands.Scripts.Leftovers = fs.leftovers
+	return core.Feature{Run: fs.leftovers.Run}, nil
 }
 
-func (n *Node) openMounts() (f core.Feature, _ error) {
-	if n.cfg.Mounts == nil {
-		n.noMounts = tree.ErrNoMounter
+func (fs *featureSet) openMounts() (f core.Feature, _ error) {
+	if fs.cfg.Mounts == nil {
+		fs.noMounts = tree.ErrNoMounter
 		return f, nil
 	}
-	f, n.noMounts = tree.Feature(n.commands, func() commands.Mounter { return n.cfg.Mounts(n, n.core.Config.Logger) })
+	f, fs.noMounts = tree.Feature(fs.commands, func() commands.Mounter { return fs.cfg.Mounts(fs.owner, fs.core.Config.Logger) })
 	return f, nil
 }
 
-func (n *Node) openAccess() (core.Feature, error) { return n.access.Feature(n.commands), nil }
+func (fs *featureSet) openAccess() (core.Feature, error) { return fs.access.Feature(fs.commands), nil }
 
-func (n *Node) openRanks() (f core.Feature, err error) {
-	cfg := ranks.Config{Access: n.access.Server, NoSocket: n.core.Config.Faults.Shell != nil}
-	if cfg.Dir, err = sandbox.Resolve(n.core.Config.Path(core.ScratchDir)); err != nil {
+func (fs *featureSet) openRanks() (f core.Feature, err error) {
+	cfg := ranks.Config{Access: fs.access.Server, NoSocket: fs.core.Config.Faults.Shell != nil}
+	if cfg.Dir, err = sandbox.Resolve(fs.core.Config.Path(core.ScratchDir)); err != nil {
 		return f, fmt.Errorf("finding the directory for temporary files: %w", err)
 	}
-	f, n.noRankNetwork = ranks.Feature(n.core, n.commands, cfg)
+	f, fs.noRankNetwork = ranks.Feature(fs.core, fs.commands, cfg)
 	return f, nil
 }
 
-func (n *Node) openImages() (f core.Feature, _ error) {
-	f, n.noImages = images.Feature(n.core, n.commands)
+func (fs *featureSet) openImages() (f core.Feature, _ error) {
+	f, fs.noImages = images.Feature(fs.core, fs.commands)
 	return f, nil
 }
 
-func (n *Node) openEnvironments() (core.Feature, error) {
-	return environments.Feature(n.core, n.commands, n.environments), nil
+func (fs *featureSet) openEnvironments() (core.Feature, error) {
+	return environments.Feature(fs.core, fs.commands, fs.environments), nil
 }
 
-func (n *Node) openEvents() (f core.Feature, err error) {
-	c := n.core
-	n.events, err = events.New(events.Config{
-		Cluster: c.Cluster, Store: c.Store, Jobs: c.Jobs, Runs: c.Batch.ScheduledRuns, Short: n.short, Logger: c.Config.Logger,
-		Command: n.cfg.OnEvent, Dir: c.Config.Dir,
+func (fs *featureSet) openEvents() (f core.Feature, err error) {
+	c := fs.core
+	fs.events, err = events.New(events.Config{
+		Cluster: c.Cluster, Store: c.Store, Jobs: c.Jobs, Runs: c.Batch.ScheduledRuns, Short: c.Short, Logger: c.Config.Logger,
+		Command: fs.cfg.OnEvent, Dir: c.Config.Dir,
 	})
 	if err != nil {
 		return f, err
 	}
-	return core.Feature{Run: n.events.Run}, nil
+	return core.Feature{Run: fs.events.Run}, nil
 }
 
-func (n *Node) openIPFS() (core.Feature, error) {
-	if n.swarmKey == nil {
+func (fs *featureSet) openIPFS() (core.Feature, error) {
+	if fs.swarmKey == nil {
 		return core.Feature{}, nil
 	}
-	cfg := ipfs.Config{Dir: n.cfg.Dir, SwarmKey: n.swarmKey, Listen: n.cfg.IPFSListen, Version: n.core.Config.Version}
-	return core.Feature{Start: func() error { return n.ipfs.Join(cfg) }, Close: n.ipfs.Close}, nil
+	cfg := ipfs.Config{Dir: fs.cfg.Dir, SwarmKey: fs.swarmKey, Listen: fs.cfg.IPFSListen, Version: fs.core.Config.Version}
+	return core.Feature{Start: func() error { return fs.ipfs.Join(cfg) }, Close: fs.ipfs.Close}, nil
 }

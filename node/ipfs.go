@@ -42,25 +42,25 @@ type (
 func CheckIPFSAddress(addr string) error { return ipfs.CheckAddress(addr) }
 
 // IPFS describes the node's host in the IPFS network. It fails with ErrNoIPFS.
-func (n *Node) IPFS() (IPFSStatus, error) { return n.ipfs.Status() }
+func (n *Node) IPFS() (IPFSStatus, error) { return n.features.ipfs.Status() }
 
 // ConnectIPFS connects to an IPFS node. It fails with ErrInput, ErrNoIPFS and ErrNoIPFSPeer.
-func (n *Node) ConnectIPFS(ctx context.Context, addr string) error { return n.ipfs.Connect(ctx, addr) }
+func (n *Node) ConnectIPFS(ctx context.Context, addr string) error { return n.features.ipfs.Connect(ctx, addr) }
 
 // PublishIPFS serves a DAG to IPFS nodes, from wherever in the mesh its blocks are. It does not pin
 // the DAG. It fails with ErrNotFound, and with ErrInput if too much would be published.
 func (n *Node) PublishIPFS(ctx context.Context, root protocol.CID) (Publication, error) {
-	return n.ipfs.Publish(ctx, root)
+	return n.features.ipfs.Publish(ctx, root)
 }
 
 // UnpublishIPFS stops serving a DAG. It fails with ErrNotPublished.
-func (n *Node) UnpublishIPFS(root protocol.CID) error { return n.ipfs.Unpublish(root) }
+func (n *Node) UnpublishIPFS(root protocol.CID) error { return n.features.ipfs.Unpublish(root) }
 
 // PublishedIPFS returns the DAGs that this node serves to IPFS nodes. It fails with ErrNoIPFS.
-func (n *Node) PublishedIPFS() ([]Publication, error) { return n.ipfs.Published() }
+func (n *Node) PublishedIPFS() ([]Publication, error) { return n.features.ipfs.Published() }
 
 // FetchIPFS fetches a DAG from IPFS nodes and keeps it as Add does. A failed fetch leaves no blocks
 // behind. It fails with ErrInput, ErrNoIPFS, ErrNoIPFSPeer, ErrNotOnIPFS and ErrForeign.
 func (n *Node) FetchIPFS(ctx context.Context, o IPFSFetch, progress Progress) (IPFSFetched, error) {
-	return n.ipfs.Fetch(ctx, o, progress)
+	return n.features.ipfs.Fetch(ctx, o, progress)
 }

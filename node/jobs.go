@@ -55,7 +55,7 @@ func (n *Node) FindJobs(ctx context.Context, query JobQuery) (JobList, error) {
 	}
 	list, err := n.core.Jobs.List(ctx, q)
 	if query.CheckActors {
-		n.actors.Annotate(ctx, list.Jobs)
+		n.features.actors.Annotate(ctx, list.Jobs)
 	}
 	return list, err
 }
@@ -79,15 +79,15 @@ type ResolvedJob = api.ResolvedJob
 // newest such job, if it has one, and no job if all of those were removed. ResolveJob fails with
 // ErrUnknownJob, ErrInput and ErrNoAccess.
 func (n *Node) ResolveJob(ctx context.Context, text string, use JobUse) (ResolvedJob, error) {
-	return n.access.Finder.ResolveFor(ctx, text, use)
+	return n.features.access.Finder.ResolveFor(ctx, text, use)
 }
 
 // JobStatus returns the progress of a job, and the open sessions in its scripts. It fails with ErrUnknownJob.
 func (n *Node) JobStatus(ctx context.Context, job protocol.CID) (JobStatus, error) {
 	st, err := n.core.Jobs.Status(ctx, job)
 	if err == nil {
-		n.access.Finder.Annotate(ctx, &st)
-		n.watcher.Annotate(ctx, &st)
+		n.features.access.Finder.Annotate(ctx, &st)
+		n.features.watcher.Annotate(ctx, &st)
 	}
 	return st, err
 }
@@ -196,7 +196,7 @@ func (n *Node) FindTask(ctx context.Context, job protocol.CID, text string) (pro
 func (n *Node) Explain(ctx context.Context, job protocol.CID, task *protocol.Key) (Explanation, error) {
 	e, err := n.core.Jobs.Explain(ctx, job, task)
 	if err == nil {
-		n.access.Finder.AddAttempts(ctx, &e.Job)
+		n.features.access.Finder.AddAttempts(ctx, &e.Job)
 	}
 	return e, err
 }

@@ -98,7 +98,7 @@ func (n *Node) StopTasks(ctx context.Context) error {
 
 // KillScripts kills the scripts that StopTasks or Drain has stopped and that are still in their grace period, and
 // says so in their logs. Call StopTasks again to wait until their runs have ended.
-func (n *Node) KillScripts() []KilledScript { return n.commands.Scripts.KillScripts() }
+func (n *Node) KillScripts() []KilledScript { return n.features.commands.Scripts.KillScripts() }
 
 // Undrain returns the node to service, and cancels a Drain in progress.
 func (n *Node) Undrain(ctx context.Context) error { return n.core.Drainer.Undrain(ctx) }
@@ -119,14 +119,8 @@ func (n *Node) Exposure(ctx context.Context) Exposure { return n.core.Exposure.S
 // seconds after content is added, a job ends or the members change. Members that are not connected,
 // or do not respond within a second, are left out.
 func (n *Node) Short(ctx context.Context) Short {
-	s, _ := n.short(ctx)
+	s, _ := n.core.Short(ctx)
 	return s
-}
-
-// short is like Short, and also reports whether no storing member was left out.
-func (n *Node) short(ctx context.Context) (_ Short, complete bool) {
-	s, complete := n.core.Repair.Shortage(ctx)
-	return Short{Roots: s.Roots, Copies: s.Copies, Results: s.Results, Segments: s.Segments, Keeping: len(n.core.Cluster.Storing())}, complete
 }
 
 // Collect removes the blocks on this node that nothing keeps. The node also does this periodically.

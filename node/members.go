@@ -49,17 +49,7 @@ func Slots(peers []Peer) int { return cluster.Slots(peers) }
 type Region = api.Region
 
 // Regions returns the known regions of the mesh: this node's first, then the others by name.
-func (n *Node) Regions() []Region {
-	var out []Region
-	for _, r := range n.core.Mesh.Regions() {
-		region := Region{Name: r.Name, Own: r.Own, Members: r.Members, Slots: r.Slots, Free: r.Free}
-		if !r.Heard.IsZero() {
-			region.Heard = &r.Heard
-		}
-		out = append(out, region)
-	}
-	return out
-}
+func (n *Node) Regions() []Region { return n.core.Regions() }
 
 // Meet dials a node at an address that ends in /p2p/ID, and remembers the address. It is needed when
 // all members have moved, and when a node that joins with a token cannot dial any member. It fails with

@@ -14,12 +14,16 @@ import (
 
 // Node is one peer of a mesh.
 type Node struct {
-	cfg  Config
-	core *core.Node
-	services
+	handle
+	cfg      Config
+	core     *core.Node
+	features *featureSet
 
 	driverTrial checkup.DriverTrial
 }
+
+// handle lets packages such as call find the core of a Node.
+type handle = core.Handle
 
 // New opens a node's directory and prepares the node. It sends nothing before Run. It fails with
 // ErrInput, and with ErrInUse if another process uses the directory.
@@ -28,9 +32,12 @@ func New(cfg Config) (*Node, error) {
 		return nil, err
 	}
 	n := &Node{cfg: cfg}
-	if err := n.open(); err != nil {
+	n.features = &featureSet{cfg: cfg, owner: n}
+	if err := n.features.open(); err != nil {
 		return nil, err
 	}
+	n.core = n.features.core
+	n.handle = n.core.Attach(n)
 	return n, nil
 }
 

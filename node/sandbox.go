@@ -22,21 +22,21 @@ var (
 	ErrSandboxPath = sandbox.ErrPath        // a path in Read or Write is missing or is not allowed
 )
 
-func (n *Node) openSandbox() (err error) {
-	s := n.cfg.Sandbox
+func (fs *featureSet) openSandbox() (err error) {
+	s := fs.cfg.Sandbox
 	if s == nil {
-		if n.cfg.AllowExec {
-			n.tenants, err = tenant.NewUnconfined(n.cfg.Dir)
+		if fs.cfg.AllowExec {
+			fs.tenants, err = tenant.NewUnconfined(fs.cfg.Dir)
 		}
 		return err
 	}
-	if n.cfg.AllowExec {
+	if fs.cfg.AllowExec {
 		return fmt.Errorf("%w: a node runs commands either with a sandbox or without one, so set only one of Sandbox and AllowExec", ErrInput)
 	}
-	n.tenants, err = tenant.New(sandbox.Config{Read: s.Read, Write: s.Write, Network: s.Network, NodeDir: n.cfg.Dir})
+	fs.tenants, err = tenant.New(sandbox.Config{Read: s.Read, Write: s.Write, Network: s.Network, NodeDir: fs.cfg.Dir})
 	return err
 }
 
 // Tenants returns the members whose commands this node runs, or nil if it runs no commands. It is
 // for the module's own socket server.
-func (n *Node) Tenants() *released.Set { return (*released.Set)(n.tenants) }
+func (n *Node) Tenants() *released.Set { return (*released.Set)(n.features.tenants) }

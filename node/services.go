@@ -26,27 +26,32 @@ const (
 	workersDir   = "guests"
 )
 
-// features lists what a Node has beyond the core. Without one of these lines, the node refuses that feature.
+// list returns what a Node has beyond the core. Without one of these lines, the node refuses that feature.
 //
 // The order matters in three ways: see core.Feature.Offer and core.Feature.Hook, and the features close in reverse.
-func (n *Node) features() []func() (core.Feature, error) {
+func (fs *featureSet) list() []func() (core.Feature, error) {
 	return []func() (core.Feature, error){
-		n.openWasm,
-		n.openTables,
-		n.openCommands,
-		n.openLeftovers,
-		n.openMounts,
-		n.openAccess,
-		n.openRanks,
-		n.openImages,
-		n.openEnvironments,
-		n.openEvents,
-		n.openIPFS,
+		fs.openWasm,
+		fs.openTables,
+		fs.openCommands,
+		fs.openLeftovers,
+		fs.openMounts,
+		fs.openAccess,
+		fs.openRanks,
+		fs.openImages,
+		fs.openEnvironments,
+		fs.openEvents,
+		fs.openIPFS,
 	}
 }
 
-// services are the parts of features that several of them share, or that the methods of a Node use.
-type services struct {
+// featureSet creates the features of a Node. It holds the parts that several of them share, or that the methods of a
+// Node use.
+type featureSet struct {
+	cfg   Config
+	core  *core.Node
+	owner *Node // for Config.Mounts
+
 	// These exist in any case, and do nothing on their own.
 	tenants      *tenant.Set // nil if the node runs no commands
 	swarmKey     pnet.PSK    // nil without an IPFS network
@@ -66,53 +71,53 @@ type services struct {
 }
 
 // open creates the core and its features. It starts nothing.
-func (n *Node) open() (err error) {
-	cfg := n.cfg.core()
-	if err := n.checkMachine(&cfg); err != nil {
+func (fs *featureSet) open() (err error) {
+	cfg := fs.cfg.core()
+	if err := fs.checkMachine(&cfg); err != nil {
 		return err
 	}
-	if n.core, err = core.New(cfg); err != nil {
+	if fs.core, err = core.New(cfg); err != nil {
 		return err
 	}
-	if err := n.addFeatures(); err != nil {
-		return errors.Join(err, n.core.Close())
+	if err := fs.addFeatures(); err != nil {
+		return errors.Join(err, fs.core.Close())
 	}
 	return nil
 }
 
 // checkMachine prepares what the configuration asks of this machine. If that fails, the node has not founded a mesh yet.
-func (n *Node) checkMachine(cfg *core.Config) (err error) {
-	if n.cfg.SwarmKey != "" {
-		if n.swarmKey, err = ipfs.ReadSwarmKey(n.cfg.SwarmKey); err != nil {
+func (fs *featureSet) checkMachine(cfg *core.Config) (err error) {
+	if fs.cfg.SwarmKey != "" {
+		if fs.swarmKey, err = ipfs.ReadSwarmKey(fs.cfg.SwarmKey); err != nil {
 			return fmt.Errorf("%w: %w", ErrInput, err)
 		}
 	}
-	if n.cfg.WhenIdle {
+	if fs.cfg.WhenIdle {
 		if cfg.Busy, cfg.WatchBusy, err = idle.Watch(idle.NewSampler(), cfg.Logger); err != nil {
 			return fmt.Errorf("cannot tell when this machine is idle: %w", err)
 		}
 	}
-	return n.openSandbox()
+	return fs.openSandbox()
 }
 
-func (n *Node) addFeatures() error {
-	c := n.core
+func (fs *featureSet) addFeatures() error {
+	c := fs.core
 	dir, err := sandbox.Resolve(c.Config.Dir)
 	if err != nil {
 		return fmt.Errorf("finding the node's directory: %w", err)
 	}
-	n.environments = envcache.NewTrees(dir, c.Content.OpenFileSets)
-	n.commands = n.newCommands()
-	n.access = access.New(c, n.cfg.NoAccess)
-	n.watcher = &watch.Watcher{Finder: n.access.Finder}
-	n.actors = &actors.Monitor{Keys: c.Entries, Registers: c.Registers}
-	n.ipfs = &ipfs.Bridge{Store: c.Store, Replicas: c.Replicas, Content: c.Content, Logger: c.Config.Logger}
-	c.Add(core.Feature{Close: n.stopChildren})
+	fs.environments = envcache.NewTrees(dir, c.Content.OpenFileSets)
+	fs.commands = fs.newCommands()
+	fs.access = access.New(c, fs.cfg.NoAccess)
+	fs.watcher = &watch.Watcher{Finder: fs.access.Finder}
+	fs.actors = &actors.Monitor{Keys: c.Entries, Registers: c.Registers}
+	fs.ipfs = &ipfs.Bridge{Store: c.Store, Replicas: c.Replicas, Content: c.Content, Logger: c.Config.Logger}
+	c.Add(core.Feature{Close: fs.stopChildren})
 	if c.Config.Faults.Lite {
 		return nil
 	}
 
-	for _, open := range n.features() {
+	for _, open := range fs.list() {
 		f, err := open()
 		if err != nil {
 			return err

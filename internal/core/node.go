@@ -22,6 +22,7 @@ type Node struct {
 	Group  *lifetime.Group
 	services
 	features []Feature
+	host     Host // see Attach
 
 	leave chan struct{} // closed to make Run return
 	stop  func()        // closes leave once

@@ -43,7 +43,7 @@ func (n *Node) openRunner() error {
 
 	funcs := map[string]task.Func{}
 	for name, id := range c.funcIDs() {
-		funcs[id] = c.Funcs[name]
+		funcs[id] = n.withHost(c.Funcs[name])
 	}
 	n.crashes = n.watchCrashes()
 	n.Usage = usage.NewRecorder(n.Group)

@@ -38,13 +38,19 @@ type Config struct {
 
 // Node is one member of a mesh. It is safe for concurrent use. Once it has stopped, its methods fail with
 // storage.ErrClosed.
-type Node struct{ core *core.Node }
+type Node struct {
+	handle
+	core *core.Node
+}
+
+// handle lets packages such as call find the core of a Node.
+type handle = core.Handle
 
 // Start opens a node's directory, and returns when the node has joined or founded its mesh. The node runs until ctx is
 // canceled or Close is called. Start fails with api.ErrInput, with api.ErrInUse if another process uses the directory,
 // and if the node cannot listen or join.
 func Start(ctx context.Context, cfg Config) (*Node, error) {
-	n, err := core.New(core.Config{
+	c, err := core.New(core.Config{
 		Dir: cfg.Dir, Name: cfg.Name,
 		Listen: cfg.Listen, Announce: cfg.Announce, Join: cfg.Join, Region: cfg.Region, Bootstrap: cfg.Bootstrap, Portable: cfg.Portable,
 		Funcs: cfg.Funcs, Slots: cfg.Slots, Memory: cfg.Memory, Labels: cfg.Labels, Quota: cfg.Quota,
@@ -53,10 +59,12 @@ func Start(ctx context.Context, cfg Config) (*Node, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := n.Start(ctx); err != nil {
+	n := &Node{core: c}
+	n.handle = c.Attach(n)
+	if err := c.Start(ctx); err != nil {
 		return nil, err
 	}
-	return &Node{n}, nil
+	return n, nil
 }
 
 // Close stops the node, waits for it, and returns why it has failed, if it has. It may be called more than once.
