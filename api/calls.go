@@ -46,7 +46,7 @@ type CallSpec struct {
 // MapOptions configures a map. The zero value selects the defaults.
 type MapOptions struct {
 	// Limit is the time that the function may take for one item. After it, the function's context
-	// is canceled and the item fails. Zero means no limit.
+	// is canceled and the item fails, even if the function goes on. Zero means no limit.
 	Limit time.Duration
 	// Progress is called from a single goroutine whenever more items are done.
 	Progress func(done, total int)
@@ -61,6 +61,11 @@ type ItemError struct {
 	Node  peer.ID // the node that called the function
 	Text  string  // the function's error, or the value and location of its panic
 	Log   string  // the task's log, which has the stack after a panic
+
+	// Permanent means that a map gave the item no further attempt, because that could not have helped.
+	Permanent bool
+	// Unsent means that the item could not be encoded. The error then matches ErrInput too.
+	Unsent bool
 }
 
 func (e *ItemError) Error() string {
@@ -69,6 +74,9 @@ func (e *ItemError) Error() string {
 	}
 	return fmt.Sprintf("item %d, on node %s: %s", e.Index, e.Node, e.Text)
 }
+
+// Is reports whether target is ErrInput, and the item could not be sent.
+func (e *ItemError) Is(target error) bool { return e.Unsent && target == ErrInput }
 
 // Unwrap returns ErrJobFailed.
 func (e *ItemError) Unwrap() error { return ErrJobFailed }

@@ -108,6 +108,8 @@ type JobStatus struct {
 
 	// Preparing lists some of what workers are fetching and unpacking for tasks that count as running.
 	Preparing []protocol.Preparation `json:"preparing,omitempty"`
+	// Progress is the sum of what the running functions have reported; see call.Report.
+	Progress protocol.Progress `json:"progress,omitzero"`
 	// Silent lists some of the scripts whose nodes have sent no heartbeat lately. Running includes them.
 	Silent []JobRun `json:"silent,omitempty"`
 	// TakenOver reports that portable nodes run the job even while they reach no stationary one.

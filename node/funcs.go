@@ -37,7 +37,7 @@ func Map[In, Out any](ctx context.Context, n *Node, name string, items []In) ([]
 // MapWith is Map with options. If o.Partial is set and some items fail, it returns ItemErrors along
 // with the values.
 func MapWith[In, Out any](ctx context.Context, n *Node, name string, items []In, o MapOptions) ([]Out, error) {
-	return mapfunc.Map[In, Out](ctx, n.core.Maps, name, items, o)
+	return mapfunc.Map[In, Out](ctx, n.core.Maps, name, items, mapfunc.Released(o))
 }
 
 // Getenv returns an environment variable of the task whose Func received ctx, or "" if it is not set.

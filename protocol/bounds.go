@@ -32,7 +32,7 @@ func (t *Turn) bounded() bool {
 	if !order || !times || !resources {
 		return false
 	}
-	return inRange(t.Failed, 0, MaxRetries)
+	return inRange(t.Failed, 0, MaxRetries) && inRange(t.Depth, 0, MaxDepth)
 }
 
 // Bounded reports whether n is within the protocol's limits.
@@ -115,6 +115,9 @@ func (m *Ping) bounded() bool {
 			return false
 		}
 		if len(c.Unstarted) > len(c.Tasks) || !keysBounded(c.Unstarted) {
+			return false
+		}
+		if len(c.Parents) > c.Running || !keysBounded(c.Parents) || !c.Progress.bounded() {
 			return false
 		}
 	}

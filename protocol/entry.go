@@ -48,7 +48,7 @@ const (
 	SpaceFiles  Space = "fs" // paths of the shared tree
 	SpacePins   Space = "pin"
 	SpaceMemo   Space = "memo" // memoized task results; see Memo
-	// SpaceLocks holds the file locks of mounts. Its entries are short-lived leases.
+	// SpaceLocks holds the file locks of mounts, which are short-lived leases, and the keys of jobs; see KeyedJob.
 	SpaceLocks Space = "lock"
 )
 

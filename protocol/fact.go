@@ -130,6 +130,8 @@ type Failure struct {
 	Rank peer.ID `cbor:"111,keyasint,omitempty"`
 	// Crash, with the code TryAgain, means that the author's process crashed during the run. That is no attempt.
 	Crash Crash `cbor:"112,keyasint,omitempty"`
+	// Permanent means that a program must not be tried again after this failure.
+	Permanent bool `cbor:"170,keyasint,omitempty"`
 }
 
 // FailedItem is an item that failed its whole run, as in a map without partial results.

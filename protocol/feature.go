@@ -34,6 +34,7 @@ const (
 	FeatureAttempts  // delays, blame and reports of crashes
 	FeatureJobKeys   // Secrets.Follows
 	FeatureAllLabels // HeldAnswer.AllLabels
+	FeatureCalls     // also ManifestDelayed
 )
 
 // features gives each feature its level. The releases of levelLabeled state no level, so each of their features
@@ -65,6 +66,7 @@ var features = [...]struct {
 	FeatureAttempts:  {level: LevelAttempts},
 	FeatureJobKeys:   {level: 2},
 	FeatureAllLabels: {level: 2},
+	FeatureCalls:     {level: LevelCalls},
 }
 
 // Label returns the label that a job requires in order to run only on nodes with the feature. It is empty if

@@ -112,6 +112,8 @@ type JobState struct {
 	Preempted int `cbor:"130,keyasint,omitempty"`
 	// PreemptedBy is the job to which the latest of those runs gave way, if that is known.
 	PreemptedBy CID `cbor:"160,keyasint,omitzero"`
+	// Progress is the sum of what the running tasks have reported.
+	Progress Progress `cbor:"170,keyasint,omitzero"`
 }
 
 // LiveRun is a run that has not ended, as far as a coordinator knows.

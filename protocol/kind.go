@@ -101,7 +101,7 @@ const (
 )
 
 var traits = [...]Traits{
-	KindDataflow: {Hedged: true, Timeouts: taskTimeouts, Retention: KeepNone, Options: taskOptions},
+	KindDataflow: {Hedged: true, Timeouts: taskTimeouts, Retention: KeepNone, Options: taskOptions | OptionStartTime},
 	KindCommands: {Commands: true, Hedged: true, Merges: true, Timeouts: taskTimeouts, Retention: KeepNone, Options: taskOptions},
 	KindScript: {
 		Commands: true, Scripts: true, Hedged: true, Merges: true,

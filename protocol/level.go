@@ -21,6 +21,8 @@ const (
 	LevelOverrides Level = 2
 	// LevelAttempts is that of the nodes that delay attempts, blame nodes and report their crashes.
 	LevelAttempts Level = 2
+	// LevelCalls is that of the nodes that run durable calls, read a CallHeader and obey Stage.Generates.
+	LevelCalls Level = 2
 
 	// CurrentLevel is that of this release.
 	CurrentLevel = LevelOverrides

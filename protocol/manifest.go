@@ -32,6 +32,10 @@ const ManifestExtended = 6
 // start times and further kinds of dependencies. Such a job needs coordinators that list CoordinatedProtocol.
 const ManifestCoordinated = 7
 
+// ManifestDelayed is ManifestCoordinated with a start time for tasks that are not scripts. Such a job needs
+// coordinators with FeatureCalls.
+const ManifestDelayed = 8
+
 // ErrManifest is returned for a manifest that is malformed, unsigned or exceeds a limit.
 var ErrManifest = errors.New("bad manifest")
 
@@ -87,6 +91,8 @@ type Manifest struct {
 	// Level is that of the submitter, and selects the rules for failed runs. It needs no version: a node that ignores
 	// it applies the earlier rules.
 	Level Level `cbor:"level,omitempty"`
+	// Origin needs no version: it only orders tasks, and carries a trace.
+	Origin Origin `cbor:"origin,omitzero"`
 	// Early means that the submitter's node is the job's first coordinator, and may run its tasks
 	// before the commit. A node that ignores this waits for the commit, and at worst repeats tasks.
 	Early bool `cbor:"early,omitempty"`
@@ -145,12 +151,15 @@ func SignManifest(m Manifest, key crypto.PrivKey) ([]byte, error) {
 		return nil, fmt.Errorf("signing a manifest: %w", err)
 	}
 	m.Submitter = id
-	if m.Version < ManifestSHA || m.Version > ManifestCoordinated {
+	if m.Version < ManifestSHA || m.Version > ManifestDelayed {
 		return nil, fmt.Errorf("%w: version %d cannot be written", ErrManifest, m.Version)
 	}
-	if m.Coordinated() {
+	switch {
+	case m.Delayed():
+		m.Version = ManifestDelayed
+	case m.Coordinated():
 		m.Version = ManifestCoordinated
-	} else if m.extended() {
+	case m.extended():
 		m.Version = ManifestExtended
 	}
 	wire := m
@@ -174,6 +183,9 @@ func (m *Manifest) Coordinated() bool {
 	startsLater := !m.Schedule.IsZero() || len(m.Conditions) > 0
 	return startsLater || m.Ranks != Ranks{} || m.Traits().Standing
 }
+
+// Delayed reports whether m requires ManifestDelayed.
+func (m *Manifest) Delayed() bool { return !m.Schedule.IsZero() && !m.Policy.Script }
 
 // extended reports whether m sets a field that requires ManifestExtended.
 func (m *Manifest) extended() bool {
@@ -228,11 +240,11 @@ func readManifest(body []byte) (Manifest, error) {
 	switch head.Version {
 	case 1:
 		m, err = readV1(body)
-	case 2, 3, ManifestSHA, ManifestVersion, ManifestExtended, ManifestCoordinated:
+	case 2, 3, ManifestSHA, ManifestVersion, ManifestExtended, ManifestCoordinated, ManifestDelayed:
 		err = Decode(body, &m)
 		restoreStages(m.Stages)
 	default:
-		err = fmt.Errorf("version %d, this node knows 1 to %d: update it", head.Version, ManifestCoordinated)
+		err = fmt.Errorf("version %d, this node knows 1 to %d: update it", head.Version, ManifestDelayed)
 	}
 	m.Submitter = head.Submitter
 	return m, err
@@ -254,6 +266,8 @@ func (m *Manifest) check() error {
 		return CheckRegion(m.Region)
 	case parts != nil:
 		return parts
+	case !m.Origin.bounded():
+		return errors.New("its origin is out of bounds")
 	case len(m.Nonce) != 16:
 		return fmt.Errorf("a nonce of %d bytes", len(m.Nonce))
 	case len(m.Name) > MaxName:

@@ -61,6 +61,8 @@ type Turn struct {
 	Alone     bool `cbor:"111,keyasint,omitempty"`
 	// Preemptible is set for all stages of a job with Policy.Preemptible.
 	Preemptible bool `cbor:"130,keyasint,omitempty"`
+	// Depth is that of the job's Origin.
+	Depth int `cbor:"170,keyasint,omitempty"`
 }
 
 // Sized is a CID and the size of the content under it.
@@ -209,6 +211,10 @@ type Claim struct {
 	// Unstarted lists the scripts among Tasks that still wait for their room, usually for preemptible ones to stop.
 	// Their claims last for UnstartedTTL.
 	Unstarted []Key `cbor:"160,keyasint,omitempty"`
+	// Parents lists the running tasks that wait for subtasks, or have done so. They get no backup runs.
+	Parents []Key `cbor:"170,keyasint,omitempty"`
+	// Progress is the sum of what the running tasks have reported.
+	Progress Progress `cbor:"171,keyasint,omitzero"`
 	Folded
 }
 

@@ -13,6 +13,9 @@ import (
 // MaxCall limits the payload of one pool call or its reply.
 const MaxCall = 64 << 20
 
+// MaxReply limits the reply of a Go function to a caller of LevelCalls, which gets it in several parts.
+const MaxReply int64 = 4 << 30
+
 // Engage asks a node to start a program that serves pool calls.
 type Engage struct {
 	// Session distinguishes the sessions of one caller.
@@ -30,6 +33,12 @@ type Engage struct {
 	Confinement Confinement `cbor:"20,keyasint,omitzero"`
 	// Urges means that the caller says which of its waiting workers may stop preemptible scripts. Otherwise all may.
 	Urges bool `cbor:"130,keyasint,omitempty"`
+
+	// Level is that of the caller. Earlier releases send none.
+	Level Level `cbor:"170,keyasint,omitempty"`
+	// Depth is as in Origin. Family is the Session at the top of the calls that wait for these, which may be this one.
+	Depth  int    `cbor:"171,keyasint,omitempty"`
+	Family uint64 `cbor:"172,keyasint,omitempty"`
 }
 
 // Confinement is what a pool's workers need from a node's sandbox.
@@ -51,6 +60,9 @@ func DecodeEngage(b []byte) (*Engage, error) {
 	}
 	if err := cmp.Or(e.Program.check(), e.Reserve.Check()); err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrBounds, err)
+	}
+	if !inRange(e.Depth, 0, MaxDepth) {
+		return nil, fmt.Errorf("%w: a depth of %d", ErrBounds, e.Depth)
 	}
 	if err := CheckSecrets(e.Secrets); err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrBounds, err)

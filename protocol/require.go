@@ -50,6 +50,12 @@ func (r Require) extended() bool {
 	return needsGPU || len(r.Resources) > 0 || len(r.Nodes) > 0
 }
 
+// Reserves reports whether r takes memory, GPUs or named resources.
+func (r Require) Reserves() bool {
+	needsDevices := r.MilliGPUs > 0 || r.GPUMemory > 0 || len(r.Resources) > 0
+	return r.Memory > 0 || needsDevices
+}
+
 // Needs returns what a node must offer to meet r.
 func (r Require) Needs() Needs {
 	return Needs{

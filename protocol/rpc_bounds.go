@@ -35,7 +35,7 @@ func (s *JobState) countsBounded() bool {
 	if !noneNegative(s.Total, s.Done, s.Running, s.Queued, s.Executions, s.Parts, s.CommandsDone, s.Items, s.ItemsDone, s.Place) {
 		return false
 	}
-	if s.Bytes < 0 || s.BytesDone < 0 {
+	if s.Bytes < 0 || s.BytesDone < 0 || !s.Progress.bounded() {
 		return false
 	}
 	return inRange(s.Copies, 0, MaxCopies) && inRange(s.Wanted, 0, MaxCopies)

@@ -15,7 +15,7 @@ const MaxKeptRuns = 1000
 // LabelSchedules is like LabelResident for the nodes that know start times and conditions.
 const LabelSchedules = "meshnode/schedules"
 
-// Schedule gives a job's scripts their earliest start times. If it repeats, task i of the first stage is
+// Schedule gives a job's tasks their earliest start times. If it repeats, task i of the first stage is
 // its run i, and all runs read the first split. Nodes know only instants, and never a time zone.
 type Schedule struct {
 	Begin time.Time `cbor:"1,keyasint,omitzero" json:"begin,omitzero"` // of all scripts, or of the first run
@@ -86,8 +86,10 @@ func (m *Manifest) checkSchedule() error {
 	switch s, starts := m.Schedule, m.Schedule.Starts(); {
 	case s.IsZero():
 		return nil
-	case !m.Policy.Script || m.Policy.Once || len(m.Stages) == 0:
-		return errors.New("only scripts can have start times")
+	case m.Policy.Once || len(m.Stages) == 0:
+		return errors.New("tasks that start at most once cannot have start times")
+	case !m.Policy.Script && (s.Repeats() || m.RunsCommands()):
+		return errors.New("only scripts can repeat, and commands that are not scripts cannot have start times")
 	case !timeBounded(s.Begin) || !s.Begin.Before(m.RunUntil):
 		return errors.New("the job would expire before its start time")
 	case !s.Repeats():

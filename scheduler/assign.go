@@ -125,7 +125,7 @@ func TurnOf(m *protocol.Manifest, stage int, estimate time.Duration) protocol.Tu
 	t := protocol.Turn{
 		Submitter: m.Submitter, Queue: m.Policy.Queue, Priority: m.Policy.Priority, Preemptible: m.Preemptible(),
 		Estimate: min(estimate, protocol.MaxEstimate), Cores: needs.Cores, Memory: needs.Memory,
-		InProcess: m.Stages[stage].InProcess(),
+		InProcess: m.Stages[stage].InProcess(), Depth: m.Origin.Depth,
 	}
 	if needs.Script {
 		t.Script, t.Submitted, t.Limit = true, m.Created, m.Policy.TimeLimit

@@ -86,6 +86,17 @@ func (t *claimTracker) noteUnstarted(now time.Time, from peer.ID, tasks []protoc
 	}
 }
 
+// noteParents records the runs that have subtasks.
+func (t *claimTracker) noteParents(from peer.ID, tasks []protocol.Key) {
+	for _, k := range tasks {
+		if index := t.indexOf(k, from); index != nil {
+			c := index.of[k]
+			c.isParent = true
+			index.set(k, c)
+		}
+	}
+}
+
 // noteStart records that a node runs task k, unless the task's receipt has overtaken the heartbeat.
 func (t *claimTracker) noteStart(now time.Time, k protocol.Key, by peer.ID) {
 	if !t.plan.available(k) {

@@ -25,6 +25,7 @@ type claim struct {
 	preempts  bool          // its award needed the room of preemptible scripts
 	unstarted bool          // it expires early; see protocol.Claim
 	running   bool
+	isParent  bool      // see protocol.Claim
 	began     time.Time // when a heartbeat first reported it as running
 	stopped   time.Time // when its node was last told to stop it
 	replica   replicaClaim

@@ -216,7 +216,7 @@ func (cl *cluster) mayBePartitioned(now time.Time) bool {
 // coordinator nor a worker, and the job's state says what that costs.
 
 // cannotRead reports whether a node's release is too old for the job.
-func (cl *cluster) cannotRead(n *Node) bool { return n.Outdated && cl.plan.Manifest.Coordinated() }
+func (cl *cluster) cannotRead(n *Node) bool { return n.CannotRead(cl.plan.Manifest) }
 
 // describeOutdated adds the storing nodes that cannot read an open job to its state, and lowers the
 // copies if too few others are left.

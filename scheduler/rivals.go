@@ -50,6 +50,7 @@ type lead struct{ first, last time.Time }
 // PingedRuns compares the running tasks in a heartbeat with the other runs of those tasks. It must follow Pinged.
 func (s *Steward) PingedRuns(now time.Time, from peer.ID, c *protocol.Claim) (out []Effect) {
 	s.claims.noteUnstarted(now, from, c.Unstarted)
+	s.claims.noteParents(from, c.Parents)
 	if s.tracksSupply(from) {
 		s.supply.pinged(now, from, c)
 	}

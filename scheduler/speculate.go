@@ -31,6 +31,7 @@ const (
 // Invariants:
 //   - It offers or recalls only tasks that may run twice; see allowsBackups.
 //   - It offers a backup run only if no ready task waits, and the task has no backup claim yet.
+//   - A run with subtasks is never slow, because a second one would repeat them all.
 type speculator struct {
 	plan     *Plan
 	history  *history
@@ -91,6 +92,9 @@ func (sp *speculator) offerBackup(now time.Time, k protocol.Key, ask []Node, why
 func (sp *speculator) abandonStuck(now time.Time) {
 	for _, k := range sortedKeys(sp.claims.backup.of) {
 		c := sp.claims.backup.of[k]
+		if c.isParent || sp.claims.primary.of[k].isParent {
+			continue
+		}
 		if limit, known := sp.stragglerLimit(k, true); known && c.running && now.Sub(c.began) >= 2*limit {
 			sp.claims.abandonPrimary(k)
 		}
@@ -111,7 +115,7 @@ func (sp *speculator) stragglers(now time.Time) []protocol.Key {
 	for _, k := range sortedKeys(sp.claims.primary.of) {
 		c := sp.claims.primary.of[k]
 		_, second := sp.claims.backup.of[k]
-		if !c.running || second || !sp.plan.mayBackUp(k) {
+		if !c.running || c.isParent || second || !sp.plan.mayBackUp(k) {
 			continue
 		}
 		end := left[k.Stage] < fewLeft && idle

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"path/filepath"
 	"sync"
@@ -39,7 +40,8 @@ type member struct {
 	dead   bool
 	hung   bool
 	starts int
-	woken  chan struct{} // closed when a suspended node resumes; nil if it is not suspended
+	funcs  map[string]node.Func // from SetFuncs, or nil
+	woken  chan struct{}        // closed when a suspended node resumes; nil if it is not suspended
 }
 
 func (t *Net) newMember(i int) *member {
@@ -101,6 +103,11 @@ func (t *Net) nodeConfig(m *member, token string) node.Config {
 	if funcs, ok := t.cfg.NodeFuncs[m.num]; ok {
 		cfg.Funcs = funcs
 	}
+	t.mu.Lock()
+	if m.funcs != nil {
+		cfg.Funcs = m.funcs
+	}
+	t.mu.Unlock()
 	if t.cfg.Shell != nil {
 		cfg.Faults.Shell = func(ctx context.Context, command string, stdout io.Writer) int {
 			defer t.awaitWake(ctx, m)
@@ -111,6 +118,14 @@ func (t *Net) nodeConfig(m *member, token string) node.Config {
 		cfg.Logger = t.cfg.Logger(m.num)
 	}
 	return cfg
+}
+
+// SetFuncs gives node i other functions from its next Restart on, as a deploy of another build would.
+func (t *Net) SetFuncs(i int, funcs map[string]node.Func) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.members[i].funcs = map[string]node.Func{}
+	maps.Copy(t.members[i].funcs, funcs)
 }
 
 // kill stops the member's node without announcing its departure, and reports whether it was

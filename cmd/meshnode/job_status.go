@@ -104,6 +104,9 @@ func jobFacts(st node.JobStatus, d render.Description, known render.Names) [][]s
 	for _, p := range st.Preparing {
 		rows.Add("preparing", render.Preparation(p, known))
 	}
+	if p := st.Progress; p != (protocol.Progress{}) {
+		rows.Add("reported", fmt.Sprintf("%d of %d", p.Done, p.Total))
+	}
 	rows.Add("copies", copiesText(st))
 	rows.Add("submitter", known.Of(st.Submitter))
 	rows.Add("started", render.Time(st.Started))

@@ -49,7 +49,7 @@ func (n *Node) openRunner() error {
 	n.Usage = usage.NewRecorder(n.Group)
 	n.Inputs = executor.Inputs{Replicas: n.Replicas, Logger: c.Logger}
 	n.Runner = task.NewRunner(task.Config{
-		Store: n.Store, Inputs: n.Inputs, Funcs: funcs, Dir: c.Path(TasksDir), Keyring: keyring,
+		Node: n.Mesh.ID(), Store: n.Store, Inputs: n.Inputs, Funcs: funcs, Dir: c.Path(TasksDir), Keyring: keyring,
 		SortMemory: c.sortMemory(), Crashes: n.crashes,
 	})
 	return nil
@@ -117,7 +117,7 @@ func (n *Node) openJobs() (err error) {
 	log, scratch := n.Config.Logger, n.Config.Path(ScratchDir)
 	n.Submit = &submit.Service{
 		Cluster: n.Cluster, Store: n.Store, Replicas: n.Replicas, Content: n.Content, Secrets: n.Secrets, Stat: n.Files.Stat,
-		Runnable: n.Engine.Runnable, JobState: n.Jobs.State, Scratch: scratch, Logger: log,
+		Runnable: n.Engine.Runnable, JobState: n.Jobs.State, LookUpJob: n.Jobs.Lookup, Entries: n.Entries, Scratch: scratch, Logger: log,
 		EarlyJobs: submit.NewEarlyJobs(submit.EarlyConfig{
 			Cluster: n.Cluster, Store: n.Store, Replicas: n.Replicas, Engine: n.Engine, Group: n.Group, Logger: log,
 		}),
@@ -155,7 +155,7 @@ func (n *Node) openPools() error {
 		Group: n.Group, Logger: c.Logger, Dir: c.Dir, Secrets: n.Secrets, Stat: n.Files.Stat,
 	})
 	n.Maps = &mapfunc.Mesh{
-		Resolve: n.Cluster.ResolveFunc, Open: n.Calls.Open, Submit: n.Submit.Submit, Jobs: n.Jobs,
+		Resolve: n.Cluster.ResolveFunc, Open: n.Calls.Open, CheckAncestors: n.Calls.CheckAncestors, Submit: n.Submit.Submit, Jobs: n.Jobs,
 		Group: n.Group, Scratch: c.Path(ScratchDir), Logger: c.Logger,
 	}
 	n.Activity = activity.New(activity.Config{

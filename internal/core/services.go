@@ -37,6 +37,7 @@ import (
 	"github.com/meshnode/meshnode/internal/core/pool/activity"
 	"github.com/meshnode/meshnode/internal/core/pool/callhost"
 	"github.com/meshnode/meshnode/internal/core/pool/mapfunc"
+	"github.com/meshnode/meshnode/internal/core/pool/shared"
 	"github.com/meshnode/meshnode/internal/core/task"
 	"github.com/meshnode/meshnode/internal/core/task/crash"
 	"github.com/meshnode/meshnode/internal/core/task/secret"
@@ -109,6 +110,7 @@ type services struct {
 
 	Calls    *callhost.Host
 	Maps     *mapfunc.Mesh
+	Shared   shared.Cache
 	Activity *activity.Service
 
 	Drainer *repair.Drainer

@@ -25,7 +25,7 @@ func MapFunc[In, Out any](f func(ctx context.Context, in In) (Out, error)) Func 
 // Map fails with api.ErrNoCapableNode, and with api.ErrJobFailed if the function fails. In that case the error is an
 // *api.ItemError if the item is known.
 func Map[In, Out any](ctx context.Context, n *Node, name string, items []In) ([]Out, error) {
-	return mapfunc.Map[In, Out](ctx, n.core.Maps, name, items, api.MapOptions{})
+	return mapfunc.Map[In, Out](ctx, n.core.Maps, name, items, mapfunc.Released(api.MapOptions{}))
 }
 
 // Getenv returns a variable of the job whose Func received ctx, or "" if it is not set.

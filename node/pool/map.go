@@ -1,31 +1,17 @@
 package pool
 
 import (
+	"cmp"
 	"context"
 	"iter"
 	"sync"
 
-	"github.com/meshnode/meshnode/internal/core/pool/calls"
+	"github.com/meshnode/meshnode/internal/core/task/scope"
 	"github.com/meshnode/meshnode/node"
 )
 
-const (
-	// chunksPerWorker is the number of calls per worker that Map aims for, so that workers finish at
-	// about the same time even if some items are slow.
-	chunksPerWorker = 16
-	// maxChunk limits the chunk size that Map chooses.
-	maxChunk = 1 << 16
-	// callsPerWorker is the number of calls per worker that IMap keeps in flight.
-	callsPerWorker = 4
-)
-
-func (p *Pool[In, Out]) chunk(items int) int {
-	if p.o.Chunk > 0 {
-		return p.o.Chunk
-	}
-	workers, _ := p.c.Capacity()
-	return min(maxChunk, max(1, items/(chunksPerWorker*max(1, workers))))
-}
+// callsPerWorker is the number of calls per worker that IMap keeps in flight.
+const callsPerWorker = 4
 
 // MapAsync is like Map but returns immediately. Ending ctx cancels the calls. The caller must not
 // modify items until the result is done.
@@ -38,7 +24,7 @@ func (p *Pool[In, Out]) MapAsync(ctx context.Context, items []In) *Result[[]Out]
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	var left sync.WaitGroup
-	size := p.chunk(len(items))
+	size := cmp.Or(p.o.Chunk, p.sender.Chunk(len(items)))
 	go func() {
 		defer cancel()
 		for first := 0; first < len(items) && ctx.Err() == nil; first += size {
@@ -94,7 +80,7 @@ func (p *Pool[In, Out]) stream(ctx context.Context, items iter.Seq[In], ordered 
 
 // next waits for a part. It returns false after the last one.
 func next[Out any](ctx context.Context, parts <-chan chan part[Out]) (got part[Out], more bool) {
-	defer calls.Lend(ctx)()
+	defer scope.Lend(ctx)()
 	select {
 	case came, more := <-parts:
 		if more {

@@ -11,6 +11,8 @@ import (
 
 	"github.com/meshnode/meshnode/internal/base/frame"
 	"github.com/meshnode/meshnode/internal/core/pool/calls"
+	"github.com/meshnode/meshnode/internal/core/pool/value"
+	"github.com/meshnode/meshnode/internal/core/task/scope"
 	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -143,10 +145,13 @@ func (p *Pipe[T]) listen(in *bufio.Reader, closed <-chan struct{}) error {
 // Send sends a value, and blocks while the send buffer is full. It returns node.ErrInput if the
 // value cannot be encoded. It also fails if the other end is gone, in which case Recv returns the
 // reason. Success does not mean that the value was received.
-func (p *Pipe[T]) Send(ctx context.Context, value T) error {
-	body, err := calls.Marshal(value)
-	if err != nil || len(body) > protocol.MaxCall {
-		return fmt.Errorf("%w: encoding a value (%d bytes, at most %d): %w", node.ErrInput, len(body), protocol.MaxCall, err)
+func (p *Pipe[T]) Send(ctx context.Context, v T) error {
+	body, err := value.Marshal(value.OfPool, v)
+	if err != nil {
+		return fmt.Errorf("%w: encoding a value: %w", node.ErrInput, err)
+	}
+	if len(body) > protocol.MaxCall {
+		return fmt.Errorf("%w: a value of %d bytes, at most %d", node.ErrInput, len(body), protocol.MaxCall)
 	}
 	if err := ctx.Err(); err != nil {
 		return context.Cause(ctx)
@@ -164,8 +169,8 @@ func (p *Pipe[T]) Send(ctx context.Context, value T) error {
 
 // Recv waits for the next value until ctx ends. It returns io.EOF once the other end is closed and
 // all values have been received, and ErrLostEnd if the other end was lost.
-func (p *Pipe[T]) Recv(ctx context.Context) (value T, err error) {
-	defer calls.Lend(ctx)()
+func (p *Pipe[T]) Recv(ctx context.Context) (none T, _ error) {
+	defer scope.Lend(ctx)()
 	var body []byte
 	select {
 	case body = <-p.values:
@@ -173,13 +178,12 @@ func (p *Pipe[T]) Recv(ctx context.Context) (value T, err error) {
 		select {
 		case body = <-p.values: // it arrived before the pipe ended
 		default:
-			return value, p.err
+			return none, p.err
 		}
 	case <-ctx.Done():
-		return value, context.Cause(ctx)
+		return none, context.Cause(ctx)
 	}
-	err = calls.Unmarshal(body, &value)
-	return value, err
+	return value.Unmarshal[T](value.OfPool, body)
 }
 
 // Close closes the pipe. The other end still receives the values sent so far. Close blocks while

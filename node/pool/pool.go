@@ -7,7 +7,10 @@ import (
 	"iter"
 	"time"
 
+	"github.com/meshnode/meshnode/internal/core"
 	"github.com/meshnode/meshnode/internal/core/pool/calls"
+	"github.com/meshnode/meshnode/internal/core/pool/mapfunc"
+	"github.com/meshnode/meshnode/internal/core/pool/value"
 	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -43,6 +46,9 @@ type Pool[In, Out any] struct {
 	name string
 	o    Options
 	c    *calls.Client
+
+	sender         *mapfunc.Sender[In, Out]
+	checkAncestors func(context.Context) error
 }
 
 // New returns a pool for the function registered under name, which must have been made by
@@ -67,7 +73,10 @@ func New[In, Out any](n *node.Node, name string, o Options) (*Pool[In, Out], err
 			"start the same program, with the same Config.Funcs, on the others too",
 			node.ErrNoCapableNode, len(nodes), o.Nodes, name, nodes)
 	}
-	return &Pool[In, Out]{name, o, c}, nil
+	return &Pool[In, Out]{
+		name: name, o: o, c: c, sender: &mapfunc.Sender[In, Out]{Client: c, Format: value.OfPool, Limit: o.Limit},
+		checkAncestors: func(ctx context.Context) error { return core.Of(n).Calls.CheckAncestors(ctx, name, spec.Reserve) },
+	}, nil
 }
 
 // Staff returns the number of items that can currently run at once, and the nodes that run them.
@@ -116,7 +125,7 @@ func (p *Pool[In, Out]) Join() {
 // Close closes the pool and cancels its calls. It may be called twice.
 func (p *Pool[In, Out]) Close() { p.c.Close() }
 
-// send submits items as one call, and passes done either all values or the first error. The
+// send submits items together, and passes done either all values or the first error. The
 // argument first is the index of the first item.
 func (p *Pool[In, Out]) send(ctx context.Context, first int, items []In, done func([]Out, error)) {
 	p.sendAll(ctx, first, items, func(values []Out, failed []*node.ItemError, err error) {
@@ -128,35 +137,26 @@ func (p *Pool[In, Out]) send(ctx context.Context, first int, items []In, done fu
 }
 
 func (p *Pool[In, Out]) sendAll(ctx context.Context, first int, items []In, done func([]Out, []*node.ItemError, error)) {
-	body, err := calls.Marshal(calls.Items[In]{Limit: p.o.Limit, Items: items})
-	if err != nil {
-		done(nil, nil, fmt.Errorf("%w: encoding items %d to %d: %w", node.ErrInput, first, first+len(items)-1, err))
+	if err := p.checkAncestors(ctx); err != nil {
+		done(nil, nil, err)
 		return
 	}
-	p.c.Call(ctx, body, func(reply []byte, err error) {
-		if lost, ok := errors.AsType[*calls.LostError](err); ok {
-			err = fmt.Errorf("%w: %v", ErrLost, lost)
-			p.c.NoteFailure(err.Error())
+	p.sender.Send(ctx, items, mapfunc.Attempt{}, func(o mapfunc.Outcome[Out]) {
+		isOwnDoing := errors.Is(o.Err, ErrClosed) || o.Err != nil && ctx.Err() != nil
+		switch lost, isLost := errors.AsType[*calls.LostError](o.Err); {
+		case isOwnDoing:
+		case isLost:
+			o.Err = fmt.Errorf("%w: %v", ErrLost, lost)
+			p.c.NoteFailure(o.Err.Error())
+		case o.Err != nil:
+			o.Err = fmt.Errorf("calling %q: %w", p.name, o.Err)
+			p.c.NoteFailure(o.Err.Error())
+		case len(o.Failed) > 0:
+			p.c.NoteFailure(o.Failed[0].Text)
 		}
-		if err != nil {
-			done(nil, nil, err)
-			return
+		for _, f := range o.Failed {
+			f.Index += first
 		}
-		var v calls.Values[Out]
-		err = calls.Unmarshal(reply, &v)
-		switch {
-		case err != nil:
-			err = fmt.Errorf("decoding values of %q: %w; it must be made by MapFunc, from the same types", p.name, err)
-		case v.Error != "":
-			err = fmt.Errorf("calling %q: %s", p.name, v.Error)
-		case len(v.Values) != len(items):
-			err = fmt.Errorf("%d values of %q for %d items", len(v.Values), p.name, len(items))
-		}
-		if err != nil {
-			p.c.NoteFailure(err.Error())
-		} else if len(v.Failed) > 0 {
-			p.c.NoteFailure(v.Failed[0].Text)
-		}
-		done(v.Values, v.Errors(first), err)
+		done(o.Values, o.Failed, o.Err)
 	})
 }

@@ -6,7 +6,8 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/meshnode/meshnode/internal/core/pool/calls"
+	"github.com/meshnode/meshnode/internal/core/pool/value"
+	"github.com/meshnode/meshnode/internal/core/task/scope"
 	"github.com/meshnode/meshnode/node"
 )
 
@@ -48,8 +49,8 @@ func OpenQueue[T any](n *node.Node, name string) (*Queue[T], error) {
 
 // Put appends a message and returns once it is stored. It blocks while the queue is full. After an
 // error other than node.ErrInput, the message may or may not have been stored.
-func (q *Queue[T]) Put(ctx context.Context, value T) error {
-	body, err := calls.Marshal(value)
+func (q *Queue[T]) Put(ctx context.Context, v T) error {
+	body, err := value.Marshal(value.OfPool, v)
 	if err != nil {
 		return fmt.Errorf("%w: encoding a message: %w", node.ErrInput, err)
 	}
@@ -66,13 +67,13 @@ func (q *Queue[T]) Put(ctx context.Context, value T) error {
 // Get claims the first unclaimed message, and waits for one until ctx ends. The claim lasts until
 // the caller calls Done or closes the queue.
 func (q *Queue[T]) Get(ctx context.Context) (*Message[T], error) {
-	defer calls.Lend(ctx)()
+	defer scope.Lend(ctx)()
 	got, err := q.h.get(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("taking from the queue %s: %w", q.name, err)
 	}
 	m := &Message[T]{taken: got, h: q.h}
-	if err := calls.Unmarshal(got.body, &m.Value); err != nil {
+	if m.Value, err = value.Unmarshal[T](value.OfPool, got.body); err != nil {
 		return nil, errors.Join(fmt.Errorf("a message of the queue %s has the wrong type and was removed: %w", q.name, err), m.Done(ctx))
 	}
 	return m, nil

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/meshnode/meshnode/internal/base/lifetime"
-	"github.com/meshnode/meshnode/internal/core/pool/calls"
+	"github.com/meshnode/meshnode/internal/core/pool/value"
 	"github.com/meshnode/meshnode/node"
 )
 
@@ -158,7 +158,7 @@ func (b *pageStore) read(ctx context.Context, key string) ([]byte, error) {
 func load[T any](ctx context.Context, b *pageStore, key string) (v T, found bool, err error) {
 	is, err := b.read(ctx, key)
 	if err == nil && is != nil {
-		err = calls.Unmarshal(is, &v)
+		v, err = value.Decode[T](value.OfPool, is)
 	}
 	return v, is != nil, err
 }
@@ -170,17 +170,17 @@ func (b *pageStore) readRange(ctx context.Context) (pageRange, error) {
 
 // modify is like pageStore.update for the decoded value, which is zero if it is new.
 func modify[T any](ctx context.Context, b *pageStore, key string, f func(v *T, isNew bool) error) error {
-	return b.update(ctx, key, func(is []byte) ([]byte, error) {
+	return b.update(ctx, key, func(is []byte) (_ []byte, err error) {
 		var v T
 		if is != nil {
-			if err := calls.Unmarshal(is, &v); err != nil {
+			if v, err = value.Decode[T](value.OfPool, is); err != nil {
 				return nil, err
 			}
 		}
 		if err := f(&v, is == nil); err != nil {
 			return nil, err
 		}
-		return calls.Marshal(v)
+		return value.Encode(value.OfPool, v)
 	})
 }
 

@@ -5,7 +5,7 @@ import (
 	"sync"
 
 	"github.com/meshnode/meshnode/internal/base/lifetime"
-	"github.com/meshnode/meshnode/internal/core/pool/calls"
+	"github.com/meshnode/meshnode/internal/core/task/scope"
 )
 
 // Result is the future value of an asynchronous call.
@@ -36,7 +36,7 @@ func (r *Result[T]) Get(ctx context.Context) (T, error) {
 	select {
 	case <-r.done:
 	default:
-		resume := calls.Lend(ctx)
+		resume := scope.Lend(ctx)
 		defer resume()
 		if !lifetime.Await(ctx, r.done) {
 			return none, context.Cause(ctx)

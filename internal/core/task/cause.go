@@ -13,6 +13,9 @@ var (
 	errOperation = errors.New("this node does not know an operation or its arguments")
 )
 
+// ErrPermanent marks an error of a function after which its task or its item is not tried again.
+var ErrPermanent = errors.New("a permanent failure")
+
 // classifyReturned returns the mark for the failure of a function that has returned err.
 func classifyReturned(err error) error {
 	if errors.Is(err, ops.ErrUnknown) || errors.Is(err, ops.ErrArguments) {

@@ -68,6 +68,11 @@ type Invocation struct {
 	t *running
 }
 
+// Generates reports whether the function's stage has no input, and calls it once for each task.
+func (v *Invocation) Generates() bool {
+	return v.t != nil && v.t.stage.Generates && len(v.t.stage.Steps) == 1
+}
+
 // Beside opens the concatenated results of the stage's i-th side input.
 func (v *Invocation) Beside(ctx context.Context, i int) (io.ReadCloser, error) {
 	return v.t.inputs.openSideInput(ctx, i)

@@ -27,6 +27,7 @@ type Failed struct {
 	// Input and Reason are the parts of Text; see protocol.Failure. Only the Runner sets them.
 	Input, Reason string
 	Last          bool    // see protocol.Failure
+	Permanent     bool    // see protocol.Failure
 	Rank          peer.ID // see protocol.Failure
 
 	cause error

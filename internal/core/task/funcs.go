@@ -5,11 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"sync"
 
 	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/base/stream"
 	"github.com/meshnode/meshnode/internal/core/task/gofunc"
 	"github.com/meshnode/meshnode/internal/core/task/program"
+	"github.com/meshnode/meshnode/internal/core/task/scope"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -23,7 +25,33 @@ func launchFunc(ctx context.Context, l *Launch) ([]byte, error) {
 		return nil, &program.Error{Kind: protocol.FailLoad, Text: fmt.Sprintf("the function %q is not registered on this node", p.Func)}
 	}
 	ctx = withInvocation(ctx, &Invocation{Args: p.Args, Index: t.w.Task.Index, Tasks: t.stage.Tasks, Streams: l.Streams, t: t})
-	return runFunc(ctx, &t.r.abandoned, p.Func, t.redacted(f), t.w.Manifest.Limits, t.stderrWriter(), l.Streams[0], l.Out)
+	lender := scope.NewLender(t.w.lend)
+	defer lender.Close()
+	return runFunc(ctx, &t.r.abandoned, p.Func, t.redacted(t.scoped(p.Func, lender, f)), t.w.Manifest.Limits, t.stderrWriter(), l.Streams[0], l.Out)
+}
+
+// scoped returns a function that calls f with the task's scope in its context.
+func (t *running) scoped(name string, lender *scope.Lender, f Func) Func {
+	m := t.w.Manifest
+	s := scope.Scope{Name: name, Attempt: t.attempt, Held: scope.Hold(nil, t.r.cfg.Node, m.Require), Lender: lender, Strays: &t.r.abandoned}
+	if t.w.Observer != nil {
+		s.Report = t.w.Observer.Report
+	}
+	return func(ctx context.Context, in io.Reader, out, log io.Writer) error {
+		var mu sync.Mutex // the function may make several loggers
+		s.Log = stream.Func(func(p []byte) (int, error) {
+			mu.Lock()
+			defer mu.Unlock()
+			return log.Write(p)
+		})
+		return f(scope.With(ctx, s, m.Origin), in, out, log)
+	}
+}
+
+func (w *Work) lend(waits bool) {
+	if w.Lend != nil {
+		w.Lend(w.Task, waits)
+	}
 }
 
 // runFunc runs an in-process function as a program and returns its log. It reports failures in the
@@ -52,6 +80,9 @@ func runFunc(ctx context.Context, strays *gofunc.Caller, name string, f Func, li
 		var failed *Failed // such as a lost side input, which is not the function's fault
 		if !errors.As(err, &panicked) && !errors.As(err, &failed) {
 			exit := &program.Error{Kind: protocol.FailExit, Code: 1, Text: "returned an error: " + err.Error()}
+			if errors.Is(err, ErrPermanent) {
+				return log.Bytes(), cause.Mark(cause.Mark(exit, errReturned), ErrPermanent)
+			}
 			err = cause.Mark(exit, classifyReturned(err))
 		}
 	}

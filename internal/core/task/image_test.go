@@ -110,3 +110,5 @@ func TestImages(t *testing.T) {
 		}
 	}
 }
+
+func (*observed) Report(protocol.Progress) {}

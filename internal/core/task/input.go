@@ -190,7 +190,7 @@ func (src *inputs) openPartition(ctx context.Context, in *taskInput) error {
 		}
 		ends = append(ends, len(pieces))
 	}
-	if len(src.stage.Steps) == 0 || !takesStreams(&src.stage.Steps[0]) {
+	if len(src.stage.Steps) == 0 || !TakesStreams(&src.stage.Steps[0]) {
 		ends = []int{len(pieces)}
 	}
 	s, err := src.spool(ctx, pieces)

@@ -1,11 +1,16 @@
 package task
 
-// Observer follows what a task does before its program starts. It must be safe for concurrent use.
+import "github.com/meshnode/meshnode/protocol"
+
+// Observer follows what a task does before its program starts, and how far a function has come. It must
+// be safe for concurrent use.
 type Observer interface {
 	// Preparing receives the calls of Work.Preparing.
 	Preparing(what string, done, total int64)
 	// Prepared is called when a command or module has its files, and is about to start.
 	Prepared()
+	// Report receives the progress of a function.
+	Report(protocol.Progress)
 }
 
 // Preparing reports how many bytes of something the task has fetched and unpacked. What is shown to users, such as

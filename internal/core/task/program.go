@@ -47,7 +47,7 @@ func seed(p *protocol.Program, from seedInputs) [32]byte {
 }
 
 // program runs p on streams. A program that reads a single stream is skipped if the stream is
-// empty. Role identifies the program in error messages, and is "" for a step.
+// empty, unless it generates data. Role identifies the program in error messages, and is "" for a step.
 func (t *running) program(ctx context.Context, role string, p *protocol.Program, from seedInputs, streams []io.Reader, out io.Writer) error {
 	sink := &faultWriter{w: out}
 	sources := make([]*faultReader, len(streams))
@@ -56,13 +56,16 @@ func (t *running) program(ctx context.Context, role string, p *protocol.Program,
 		sources[i] = &faultReader{r: r}
 		streams[i] = sources[i]
 	}
-	if !takesStreams(p) {
+	if !TakesStreams(p) {
 		sources = []*faultReader{{r: io.MultiReader(streams...)}}
 		buffered := bufio.NewReaderSize(sources[0], t.inputBuffer())
-		if _, err := buffered.Peek(1); err != nil {
-			if errors.Is(err, io.EOF) && sources[0].err == nil {
-				return nil
-			}
+		_, err := buffered.Peek(1)
+		isEmpty := errors.Is(err, io.EOF) && sources[0].err == nil
+		generates := t.stage.Generates && len(t.stage.Steps) > 0 && p == &t.stage.Steps[0]
+		switch {
+		case isEmpty && !generates:
+			return nil
+		case !isEmpty && err != nil:
 			return failedIn(role, err)
 		}
 		streams = []io.Reader{t.keyed(p, buffered)}

@@ -9,6 +9,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/libp2p/go-libp2p/core/peer"
+
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/stream"
 	"github.com/meshnode/meshnode/internal/core/task/crash"
@@ -24,6 +26,7 @@ import (
 
 // Config configures a Runner.
 type Config struct {
+	Node    peer.ID
 	Store   storage.Putter  // stores results
 	Inputs  Inputs          // reads inputs and the results of other tasks
 	Funcs   map[string]Func // in-process functions, by their name in manifests
@@ -84,6 +87,8 @@ type Work struct {
 	Lasting context.Context
 	// Yield, if not nil, is called when the task's command gives up its slots.
 	Yield func(protocol.Key)
+	// Lend, if not nil, is called when the task's function begins and ends to wait for subtasks.
+	Lend func(k protocol.Key, waits bool)
 }
 
 // Output is the outcome of a successful task.
@@ -141,6 +146,9 @@ func (r *Runner) Scratch() string { return r.scratch }
 // running after their task ended.
 func (r *Runner) AbandonedFuncs() []string { return r.abandoned.Abandoned() }
 
+// Strays returns the tracker of the functions that ignore their context.
+func (r *Runner) Strays() *gofunc.Caller { return &r.abandoned }
+
 // Crashes returns Config.Crashes.
 func (r *Runner) Crashes() *crash.Watch { return r.cfg.Crashes }
 
@@ -191,6 +199,7 @@ func (r *Runner) Run(ctx context.Context, w Work) (Output, error) {
 	failed.Log = t.log.Bytes()
 	failed.Item = t.blamed.Load()
 	failed.Last = w.Manifest.CountsAttempts() && failed.Kind.Deterministic() && t.lastAttempt()
+	failed.Permanent = failed.Kind.Deterministic() && t.isPermanent(err)
 	if failed.Kind == protocol.FailHost && failed.Code == protocol.Unavailable {
 		failed.Log = withoutUnavailable(failed.Log)
 	}

@@ -23,7 +23,7 @@ func (t *running) runOrSkip(ctx context.Context) (Output, error) {
 		return out, err
 	}
 	maySkip := t.w.Manifest.Policy.KeepGoing && t.stage.IsSource()
-	hasTriesLeft := t.retriesErrors() && !t.lastAttempt()
+	hasTriesLeft := t.retriesErrors() && !t.lastAttempt() && !t.isPermanent(err)
 	if !maySkip || hasTriesLeft || !failedOnInput(err) {
 		return out, err
 	}

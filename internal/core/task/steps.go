@@ -11,8 +11,8 @@ import (
 	"github.com/meshnode/meshnode/protocol"
 )
 
-// takesStreams reports whether a program reads several streams in parallel.
-func takesStreams(p *protocol.Program) bool {
+// TakesStreams reports whether a program reads several streams in parallel.
+func TakesStreams(p *protocol.Program) bool {
 	switch p.Kind {
 	case protocol.Builtin, protocol.Binary:
 		return true

@@ -2,8 +2,10 @@ package task
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
+	"slices"
 
 	"github.com/meshnode/meshnode/internal/base/lifetime"
 	"github.com/meshnode/meshnode/internal/core/task/shellcmd"
@@ -42,7 +44,7 @@ func (t *running) runTries(ctx context.Context) (Output, error) {
 func (t *running) describeAttempt(ctx context.Context, err error) string {
 	if err != nil {
 		failed := failedIn("", err)
-		if ctx.Err() != nil || !failed.Kind.Deterministic() || !t.retriesErrors() {
+		if ctx.Err() != nil || !failed.Kind.Deterministic() || !t.retriesErrors() || t.isPermanent(err) {
 			return ""
 		}
 		return "the program failed: " + oneLine(t.redact(failed.Text))
@@ -62,6 +64,13 @@ func (t *running) describeAttempt(ctx context.Context, err error) string {
 func (t *running) retriesErrors() bool {
 	isRank := t.w.Manifest.Ranks.Nodes > 0 && len(t.stage.Steps) > 0
 	return t.w.Manifest.CountsAttempts() && !isRank
+}
+
+// isPermanent reports whether a function rules out another attempt, or its job asks for exactly one.
+func (t *running) isPermanent(err error) bool {
+	isFunc := func(p protocol.Program) bool { return p.Kind == protocol.Func }
+	hasOneTry := t.w.Manifest.Policy.Tries == 1 && slices.ContainsFunc(t.stage.Steps, isFunc)
+	return hasOneTry || errors.Is(err, ErrPermanent)
 }
 
 func (t *running) lastAttempt() bool { return t.attempt >= t.w.Manifest.Policy.Tries }

@@ -9,6 +9,7 @@ import (
 	"io"
 	"maps"
 	"slices"
+	"strings"
 
 	dto "github.com/prometheus/client_model/go"
 	"github.com/prometheus/common/expfmt"
@@ -36,6 +37,11 @@ func Write(w io.Writer, s Snapshot) error { return write(w, s.families()) }
 // rejects duplicate series.
 func WriteTextfile(w io.Writer, s Snapshot) error {
 	return write(w, s.families("process", "meshnode"))
+}
+
+// Own returns the node's metrics without those of its process, which a program that embeds a node has already.
+func (s Snapshot) Own() []*dto.MetricFamily {
+	return slices.DeleteFunc(s.families(), func(f *dto.MetricFamily) bool { return strings.HasPrefix(f.GetName(), "process_") })
 }
 
 func write(w io.Writer, families []*dto.MetricFamily) error {

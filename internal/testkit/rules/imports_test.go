@@ -24,12 +24,12 @@ var layers = [][]string{
 	{"internal/core/data", "internal/core/task"},
 	{"internal/core/job"},
 	{"internal/core/pool"},
-	{"internal/core", "node/lite"},
+	{"internal/core", "node/lite", "node/call"},
 	{"internal/feature"},
 	{"internal/compat/ipfs"},
 	{"node"},
 	{"internal/server", "internal/cli/frontend", "internal/compat", "internal/compat/ipfs/gateway", "internal/feature/tree/taskmount"},
-	{"internal/cli", "testnet", "node/dataset", "node/pool", "node/script", "node/socket", "examples"},
+	{"internal/cli", "testnet", "node/dataset", "node/metrics", "node/pool", "node/script", "node/socket", "examples"},
 	{"cmd", "bench"},
 }
 

@@ -155,6 +155,11 @@ func (c Case) fatalError(spent int, failed []*protocol.Fact) *protocol.Fact {
 		return nil
 	}
 	m := c.Manifest
+	permanent := slices.IndexFunc(errors, func(f *protocol.Fact) bool { return f.Run.Permanent })
+	if permanent >= 0 && !m.Policy.Verifies() { // such a job takes no node's word
+		return errors[permanent]
+	}
+
 	latest := slices.MaxFunc(errors, func(a, b *protocol.Fact) int { return a.At.Compare(b.At) })
 	if countsAttempts(m) {
 		if spent >= m.Policy.Tries {

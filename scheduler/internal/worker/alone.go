@@ -40,9 +40,9 @@ func (s *suspects) holdBack(now time.Time, t *ticket) bool {
 	return isNeighbor && (now.Before(s.clearUntil) || s.clashes(&t.turn))
 }
 
-// clashes reports whether a task must not start beside the running ones.
+// clashes reports whether a task must not start beside the running ones. One that waits may be waiting for it.
 func (s *suspects) clashes(t *protocol.Turn) bool {
-	excludes := func(x workItem) bool { return x.turn.InProcess && (x.turn.Alone || t.Alone) }
+	excludes := func(x workItem) bool { return x.turn.InProcess && !x.lent && (x.turn.Alone || t.Alone) }
 	return t.InProcess && slices.ContainsFunc(s.w.running, excludes)
 }
 

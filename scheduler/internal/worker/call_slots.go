@@ -26,7 +26,7 @@ const (
 //
 // Invariants:
 //   - A request is in either held or waiting, and together they have at most maxCallSlots.
-//   - waiting is in order of arrival.
+//   - waiting is in order of arrival, except that the requests of a family may swap places.
 //   - No waiting request is granted while a slot is owed to a task.
 type callSlots struct {
 	held    []callSlot
@@ -52,6 +52,22 @@ type Caller struct {
 	Session uint64
 	// Urges means that its requests stop preemptible scripts only after Worker.Urge.
 	Urges bool
+	// Family and Depth are those of protocol.Engage.
+	Family uint64
+	Depth  int
+}
+
+// family identifies the callers that share slots as one: a session, and all that its calls have opened.
+func (c Caller) family() Caller {
+	if c.Family == 0 {
+		return Caller{Peer: c.Peer, Session: c.Session}
+	}
+	return Caller{Family: c.Family}
+}
+
+// precedes reports whether the calls of c are subtasks that should end before other starts more.
+func (c Caller) precedes(other Caller) bool {
+	return c.family() == other.family() && c.Depth > other.Depth
 }
 
 // AskSlot requests a slot for a call handler, under an id that must be new. A Granted effect
@@ -90,18 +106,21 @@ func (w *Worker) LendSlot(now time.Time, id uint64, lent bool) []effect.Effect {
 
 // SlotWanted reports whether a handler should yield its slot after a call. It should if it has had
 // its turn and another caller is waiting, or if tasks are waiting and it has held the slot for as
-// long as a task takes.
+// long as a task takes. Within a family, it yields to deeper calls at once, and never to shallower ones.
 func (w *Worker) SlotWanted(now time.Time, id uint64) bool {
 	at := slices.IndexFunc(w.calls.held, func(s callSlot) bool { return s.id == id })
 	if at < 0 || w.paused {
 		return true
 	}
 	s := w.calls.held[at]
+	if slices.ContainsFunc(w.calls.waiting, func(x callSlot) bool { return x.by.precedes(s.by) }) {
+		return true
+	}
 	had := now.Sub(s.since)
 	if had < callTurn {
 		return false
 	}
-	if slices.ContainsFunc(w.calls.waiting, func(x callSlot) bool { return x.by != s.by }) {
+	if slices.ContainsFunc(w.calls.waiting, func(x callSlot) bool { return x.by != s.by && !s.by.precedes(x.by) }) {
 		return true
 	}
 	if len(w.queue) == 0 || had < w.took.Mean() {
@@ -191,32 +210,52 @@ func (c *callSlots) wideCallWaits() bool {
 	return !c.owed && slices.ContainsFunc(c.waiting, func(s callSlot) bool { return s.cores > 1 })
 }
 
-// grant gives free slots to waiting handlers. Each goes to the caller with the fewest slots, and
-// among those to the oldest request. Requests for which scripts are stopped go first. Optional
-// requests leave the kept slots free.
+// grant gives free slots to waiting handlers. Optional requests leave the kept slots free.
 func (c *callSlots) grant(now time.Time, free, kept int) []effect.Effect {
 	var out []effect.Effect
 	for len(c.waiting) > 0 && free > 0 && !c.owed {
-		has := map[Caller]int{}
-		for _, s := range c.held {
-			has[s.by]++
-		}
-		next := 0
-		for i, s := range c.waiting {
-			best := c.waiting[next]
-			if cmp.Or(lists.TrueFirst(s.urged, best.urged), has[s.by]-has[best.by]) < 0 {
-				next = i
-			}
-		}
+		turn := c.nextTurn()
+		next := c.deepestOf(turn)
 		s := c.waiting[next]
 		if s.cores > free || s.isOptional() && free <= kept {
 			break
 		}
-		c.waiting = slices.Delete(c.waiting, next, next+1)
+		c.waiting[next] = c.waiting[turn] // so that the family does not keep the turn
+		c.waiting = slices.Delete(c.waiting, turn, turn+1)
 		s.since = now
 		c.held = append(c.held, s)
 		out = append(out, effect.Granted{Slot: s.id})
 		free -= s.cores
 	}
 	return out
+}
+
+// nextTurn returns the index of the oldest request of the family with the fewest slots. Requests for which scripts
+// are stopped go first.
+func (c *callSlots) nextTurn() (next int) {
+	has := map[Caller]int{}
+	for _, s := range c.held {
+		if !s.lent {
+			has[s.by.family()]++
+		}
+	}
+	for i, s := range c.waiting {
+		best := c.waiting[next]
+		if cmp.Or(lists.TrueFirst(s.urged, best.urged), has[s.by.family()]-has[best.by.family()]) < 0 {
+			next = i
+		}
+	}
+	return next
+}
+
+// deepestOf returns the index of the request that uses a turn. Running the deepest first finishes subtrees, which
+// keeps the number of waiting calls small.
+func (c *callSlots) deepestOf(turn int) (next int) {
+	next = turn
+	for i, s := range c.waiting {
+		if best := c.waiting[next]; s.urged == best.urged && s.by.precedes(best.by) {
+			next = i
+		}
+	}
+	return next
 }

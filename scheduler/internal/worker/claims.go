@@ -29,6 +29,9 @@ func (w *Worker) Claims(now time.Time) []protocol.Claim {
 			if x.isUnstarted(now) {
 				c.Unstarted = append(c.Unstarted, x.task)
 			}
+			if x.isParent {
+				c.Parents = append(c.Parents, x.task)
+			}
 			if running {
 				c.Running++
 				c.Generations = append(c.Generations, x.generation())

@@ -101,6 +101,8 @@ type workItem struct {
 	superseded   bool       // it was dropped in favor of another run
 	woke         time.Time  // when its node last woke from a sleep that let its claim expire
 	yielded      bool       // it runs without slots; see Worker.Yield
+	lent         bool       // it waits for subtasks; see Worker.Lend
+	isParent     bool       // it has done so
 	seat         *seat      // if it is a rank
 	then         []workItem // the rest of its span
 	replica      replicaRun
@@ -114,7 +116,7 @@ func (x *workItem) isBuiltin() bool { return len(x.needs.Kinds) == 0 && x.turn.C
 
 // cores returns the number of slots that the task takes, at most all of the node's.
 func (x *workItem) cores(slots int) int {
-	if x.yielded {
+	if x.yielded || x.lent {
 		return 0
 	}
 	return min(max(1, x.turn.Cores), slots)

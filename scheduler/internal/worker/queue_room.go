@@ -100,7 +100,7 @@ func (f *forecast) queueMoves(t *ticket) bool {
 	}
 	for i := range f.w.running {
 		x := &f.w.running[i]
-		if x.yielded || x.turn.Script {
+		if x.yielded || x.lent || x.turn.Script {
 			continue
 		}
 		isShort := x.turn.Estimate > 0 && Capacity(1, x.turn.Estimate, t.trip) > 1 && !x.isBuiltin()

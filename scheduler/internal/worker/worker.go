@@ -2,7 +2,8 @@
 //
 // [Worker] is the only machine, apart from the [Health] of a replica. Its parts are:
 //
-//   - Bids, and the life of a task: worker.go, claims.go, span.go, alone.go, yield.go, drain.go, decline.go, once.go and replica*.go.
+//   - Bids, and the life of a task: worker.go, claims.go, span.go, alone.go, yield.go, lend.go, drain.go,
+//     decline.go, once.go and replica*.go.
 //   - The queue of small tasks: queue.go, queue_room.go, spare_slot.go and steal.go.
 //   - The waitlist of all tasks that find no room: waitlist*.go, shares.go, forecast.go and memory.go.
 //   - The seats of ranks: seats.go and seat_tickets.go.
@@ -428,5 +429,5 @@ func (w *Worker) Load() (running, queued int) {
 	for i := range w.running {
 		queued += len(w.running[i].then)
 	}
-	return len(w.running) - w.Yielded(), queued + len(w.queue)
+	return len(w.running) - w.Yielded() - w.Lent(), queued + len(w.queue)
 }

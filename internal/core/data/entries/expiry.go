@@ -27,7 +27,13 @@ func (r *localReplica) expired(entry *protocol.Entry) bool {
 	if entry.Space.IsNamespace() || pins.IsUserPin(entry.EntryName) {
 		return entry.Deleted && entry.Stamp.At < r.coverage.horizon()
 	}
-	return (entry.Deleted || entry.Space != protocol.SpacePins) && entry.Stamp.At < r.cfg.Clock().Add(-forgetAfter).UnixMicro()
+
+	isPin := entry.Space == protocol.SpacePins && !entry.Deleted
+	if isPin || entry.Stamp.At >= r.cfg.Clock().Add(-forgetAfter).UnixMicro() {
+		return false
+	}
+	job, isKey := entry.KeyedJob()
+	return !isKey || r.cfg.Clock().After(job.Until)
 }
 
 // expirePromises frees the promises of buckets that are no longer written.

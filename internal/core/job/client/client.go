@@ -7,6 +7,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -138,6 +139,32 @@ func (c *Client) Inputs(ctx context.Context, job protocol.CID) ([]protocol.CID, 
 		return nil, err
 	}
 	return m.Inputs, nil
+}
+
+// Manifest returns a job's manifest, which says nothing about whether the job was removed. With outlast, it waits for the
+// end of an outage, as a Tracker does.
+func (c *Client) Manifest(ctx context.Context, job protocol.CID, outlast bool) (*protocol.Manifest, error) {
+	if err := cmp.Or(c.group.Err(), replica.CheckCID(job)); err != nil {
+		return nil, err
+	}
+	if doc, err := c.store.Get(ctx, job); err == nil {
+		if m, err := protocol.OpenManifest(doc); err == nil {
+			return m, nil
+		}
+	}
+
+	if !outlast {
+		s, err := c.State(ctx, job)
+		if err != nil {
+			return nil, err
+		}
+		return c.manifest(ctx, s)
+	}
+	t := c.Track(job)
+	if err := t.Find(ctx); err != nil {
+		return nil, err
+	}
+	return c.manifest(ctx, t.State)
 }
 
 // manifest returns a job's manifest from this node or another, preferably a coordinator.

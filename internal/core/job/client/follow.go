@@ -16,6 +16,7 @@ import (
 	"github.com/meshnode/meshnode/internal/base/lifetime"
 	"github.com/meshnode/meshnode/internal/core/net/cluster"
 	"github.com/meshnode/meshnode/internal/core/net/rpc"
+	"github.com/meshnode/meshnode/internal/core/task/scope"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/scheduler"
 	"github.com/meshnode/meshnode/storage"
@@ -48,6 +49,7 @@ func (c *Client) Watch(ctx context.Context, job protocol.CID, stage string, each
 }
 
 func (c *Client) follow(ctx context.Context, job protocol.CID, stage string, fetch bool, each func(api.TaskDone) error) (api.JobStatus, error) {
+	defer scope.Lend(ctx)()
 	f, err := c.newFollower(ctx, job, stage)
 	if err != nil {
 		return api.JobStatus{}, err

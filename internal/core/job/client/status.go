@@ -198,6 +198,10 @@ func merge(a, b *protocol.JobState) *protocol.JobState {
 		out := *a
 		out.Preparing, a = b.Preparing, &out
 	}
+	if a.Progress == (protocol.Progress{}) && b.Progress != a.Progress && !a.State.Ended() {
+		out := *a
+		out.Progress, a = b.Progress, &out
+	}
 	if a.Rivals < b.Rivals {
 		out := *a
 		out.Rivals, a = b.Rivals, &out
@@ -275,7 +279,7 @@ func statusOf(s protocol.JobState) api.JobStatus {
 		Cause: s.Cause, ExitStatus: s.ExitStatus, Ranks: s.Ranks,
 		Schedule: s.Schedule, Lapses: optional(s.Lapses), Outdated: s.Outdated,
 		Silent: silentRunsOf(s), TakenOver: s.TakenOver, Rivals: s.Rivals, Reopened: s.Reopened, Preempted: s.Preempted,
-		Service: serviceStatusOf(s.Service), Preparing: s.Preparing, PreemptedBy: s.PreemptedBy,
+		Service: serviceStatusOf(s.Service), Preparing: s.Preparing, PreemptedBy: s.PreemptedBy, Progress: s.Progress,
 		Started: optional(s.Started), Finished: optional(s.Finished), RunUntil: optional(s.RunUntil),
 	}
 	if s.Errands && s.CommandsDone == 0 { // coordinators of earlier releases do not report it

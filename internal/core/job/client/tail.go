@@ -17,6 +17,7 @@ import (
 	"github.com/meshnode/meshnode/internal/core/job/ledger"
 	"github.com/meshnode/meshnode/internal/core/job/livelog"
 	"github.com/meshnode/meshnode/internal/core/net/rpc"
+	"github.com/meshnode/meshnode/internal/core/task/scope"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -30,6 +31,7 @@ const (
 // FollowLogs calls each with the stored logs of finished runs, and then with live output until the
 // job ends.
 func (c *Client) FollowLogs(ctx context.Context, job protocol.CID, each func(api.LogPart) error) (api.JobStatus, error) {
+	defer scope.Lend(ctx)()
 	tracker := c.Track(job)
 	if err := tracker.Find(ctx); err != nil {
 		return api.JobStatus{}, err

@@ -6,8 +6,10 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/lifetime"
+	"github.com/meshnode/meshnode/internal/core/job/runnable"
 	"github.com/meshnode/meshnode/internal/core/net/cluster"
 	"github.com/meshnode/meshnode/internal/core/net/rpc"
+	"github.com/meshnode/meshnode/internal/core/task/scope"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -21,11 +23,13 @@ const (
 )
 
 // Wait returns when a job has ended. It calls report, which may be nil, with each change it sees. It
-// fails as Tracker.Refresh does.
+// fails as Tracker.Refresh does, and as runnable.BesideAncestors does.
 func (c *Client) Wait(ctx context.Context, job protocol.CID, report func(api.JobStatus)) (api.JobStatus, error) {
 	if report == nil {
 		report = func(api.JobStatus) {}
 	}
+	defer scope.Lend(ctx)()
+
 	var last api.JobStatus
 	began, t := time.Now(), c.Track(job)
 	for {
@@ -43,6 +47,9 @@ func (c *Client) Wait(ctx context.Context, job protocol.CID, report func(api.Job
 				report(st)
 			}
 			last = st
+			if err := c.checkAncestors(ctx, st); err != nil {
+				return st, err
+			}
 			if t.State.Cause == protocol.CauseCutOff {
 				lifetime.Sleep(ctx, maxPoll)
 				continue
@@ -61,6 +68,16 @@ func (c *Client) Wait(ctx context.Context, job protocol.CID, report func(api.Job
 	}
 }
 
+// checkAncestors fails if a function waits for a job that needs what the function holds.
+func (c *Client) checkAncestors(ctx context.Context, st api.JobStatus) error {
+	hasStarted := st.Running > 0 || st.Done > 0
+	mayRunElsewhere := len(c.cluster.RegionContacts()) > 0
+	if hasStarted || mayRunElsewhere {
+		return nil
+	}
+	return runnable.BesideAncestors(ctx, c.cluster, st.Require.Needs())
+}
+
 // progressed reports whether a waiter receives the change from one status to another. It gets every
 // status of a job that is uncommitted, is being prepared or has silent runs, so that it can warn if that lasts.
 func progressed(a, b api.JobStatus) bool {
@@ -71,7 +88,7 @@ func progressed(a, b api.JobStatus) bool {
 		return true
 	}
 	countsChanged := a.Done != b.Done || a.Running != b.Running || a.Queued != b.Queued
-	return countsChanged || a.State != b.State || a.Waiting != b.Waiting
+	return countsChanged || a.State != b.State || a.Waiting != b.Waiting || a.Progress != b.Progress
 }
 
 // longPoll waits for the delay. It returns early if the first coordinator reports a result that is not

@@ -137,7 +137,7 @@ func (e *Engine) AwaitResumed(ctx context.Context) error {
 func (e *Engine) Load(ctx context.Context) (running, queued int) {
 	e.loop.do(ctx, func(time.Time) {
 		running, queued = e.loop.load()
-		running += e.loop.worker.Yielded() // peers need not know of these, but a pause waits for them
+		running += e.loop.worker.Yielded() + e.loop.worker.Lent() // peers need not know of these, but a pause waits for them
 	})
 	return running, queued
 }

@@ -32,9 +32,10 @@ type heartbeater struct {
 // is alive and what it holds.
 func (hb *heartbeater) sendAll(now time.Time) {
 	out := heartbeat.Round{}
-	claims := hb.loop.worker.Claims(now)
+	claims, progress := hb.loop.worker.Claims(now), hb.loop.spans.preparing.Progress()
 	for _, c := range claims { // running tasks of all jobs go before queued ones
 		hb.correctClock(c.Generations)
+		c.Progress = progress[c.Job]
 		if j := hb.loop.jobs[c.Job]; j != nil && j.plan.Uncommitted() {
 			c.Fetching = hb.loop.spans.preparing.Fetching(now, c.Job)
 		}
@@ -151,8 +152,8 @@ func (hb *heartbeater) receive(now time.Time, from peer.ID, p *protocol.Ping) {
 		}
 	}
 	for j := range hb.loop.open.active() {
-		j.preparing.Observe(now, j.plan.Job, from, p.Preparing)
 		c := claims[j.plan.Job]
+		j.preparing.Observe(now, j.plan.Job, from, p.Preparing, c.Progress)
 		hb.loop.perform(now, j.coordinator.Pinged(now, from, p.Boot, c.Tasks, c.Running))
 		hb.loop.perform(now, j.coordinator.PingedReplicas(now, from, c.Replicas))
 		hb.loop.perform(now, j.coordinator.PingedRuns(now, from, &c))

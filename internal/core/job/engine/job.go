@@ -75,6 +75,7 @@ func (j *job) state(now time.Time) protocol.JobState {
 	}
 	if !j.ended {
 		st.Preparing = j.preparing.List(now)
+		st.Progress = j.preparing.Progress(now)
 	}
 	done, total := 0, 0
 	for i := range m.Stages {

@@ -107,6 +107,12 @@ func (sr *spanRunner) start(now time.Time, e scheduler.Start) {
 	w.Yield = func(k protocol.Key) {
 		sr.loop.post(sr.Group.Context(), func(now time.Time) { sr.loop.perform(now, sr.loop.worker.Yield(now, s.job, k)) })
 	}
+	w.Lend = func(k protocol.Key, waits bool) {
+		sr.loop.post(sr.Group.Context(), func(now time.Time) {
+			sr.collect(now, s) // the rest of the span must not wait with it
+			sr.loop.perform(now, sr.loop.worker.Lend(now, s.job, k, waits))
+		})
+	}
 	sr.loop.background(func(context.Context) func(time.Time) {
 		for t := first; t != nil; {
 			w.Task, w.Inputs = t.Task, t.Inputs

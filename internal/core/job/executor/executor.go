@@ -325,7 +325,7 @@ func (x *Executor) Failure(r *protocol.Receipt, err error) *protocol.Failure {
 	run := &protocol.Failure{
 		Task: r.Task, Inputs: r.Inputs, Kind: f.Kind, Code: f.Code, Lost: f.Lost, Memory: f.Memory, Item: f.Item,
 		Text: protocol.Cut(f.Text, protocol.MaxText/2), Tail: LogTail(f.Log), Log: x.StoreLog(f.Log), Cause: f.Cause(),
-		Input: f.Input, Reason: f.Reason, Last: f.Last, Rank: f.Rank,
+		Input: f.Input, Reason: f.Reason, Last: f.Last, Permanent: f.Permanent, Rank: f.Rank,
 	}
 	if run.Kind == protocol.FailHost && errors.Is(err, storage.ErrFull) {
 		run.Code = protocol.NoRoom

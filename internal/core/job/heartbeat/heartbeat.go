@@ -31,6 +31,7 @@ func (h *Builder) Claim(c protocol.Claim) {
 		c.Tasks = c.Tasks[:room]
 		c.Running = min(c.Running, room)
 		c.Generations = c.Generations[:min(len(c.Generations), room)]
+		c.Parents = c.Parents[:min(len(c.Parents), room)]
 	}
 	c.Unstarted = slices.DeleteFunc(slices.Clone(c.Unstarted), func(k protocol.Key) bool { return !slices.Contains(c.Tasks, k) })
 	h.size += len(c.Tasks)

@@ -1,4 +1,5 @@
-// Package preparing tracks what workers fetch and unpack before a job's commands start.
+// Package preparing tracks what workers fetch and unpack before a job's commands start, and how far its functions
+// say that they have come.
 //
 // A worker records that in a [Local], which is safe for concurrent use, and sends it with its heartbeats. A
 // coordinator collects it in a [Reports] for each job, which is not.
@@ -36,6 +37,7 @@ type Run struct {
 
 	reported time.Time // when it began or last reported progress
 	prepared bool
+	progress protocol.Progress
 }
 
 // step is one preparation of a run.
@@ -91,6 +93,24 @@ func (r *Run) Prepared() {
 	r.local.mu.Lock()
 	defer r.local.mu.Unlock()
 	r.prepared = true
+}
+
+// Report implements task.Observer.
+func (r *Run) Report(p protocol.Progress) {
+	r.local.mu.Lock()
+	defer r.local.mu.Unlock()
+	r.progress = protocol.Progress{Done: max(0, p.Done), Total: max(0, p.Total)}
+}
+
+// Progress returns the sums of what the runs of each job have reported.
+func (l *Local) Progress() map[protocol.CID]protocol.Progress {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	sums := map[protocol.CID]protocol.Progress{}
+	for r := range l.runs {
+		sums[r.job] = sums[r.job].Plus(r.progress)
+	}
+	return sums
 }
 
 // Fetching reports whether the runs of a job still lack their files, and have not stalled. That includes a job whose

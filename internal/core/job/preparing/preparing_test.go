@@ -38,14 +38,14 @@ func TestReports(t *testing.T) {
 	var r Reports
 	now := time.Now()
 	heartbeat := []protocol.Preparation{{Job: "job", Worker: "w"}, {Job: "other", Worker: "w"}, {Job: "job", Worker: "forged"}}
-	r.Observe(now, "job", "w", heartbeat)
+	r.Observe(now, "job", "w", heartbeat, protocol.Progress{})
 	if got := r.List(now); !slices.Equal(got, heartbeat[:1]) {
 		t.Errorf("got %+v, want only the sender's own for this job", got)
 	}
 	if got := r.List(now.Add(protocol.ClaimTTL)); len(got) > 0 {
 		t.Errorf("a silent worker still has %+v", got)
 	}
-	r.Observe(now, "job", "w", nil)
+	r.Observe(now, "job", "w", nil, protocol.Progress{})
 	if got := r.List(now); len(got) > 0 {
 		t.Errorf("a finished worker still has %+v", got)
 	}

@@ -14,19 +14,20 @@ import (
 type Reports struct{ byWorker map[peer.ID]report }
 
 type report struct {
-	at   time.Time
-	list []protocol.Preparation
+	at       time.Time
+	list     []protocol.Preparation
+	progress protocol.Progress
 }
 
-// Observe replaces a worker's preparations for the job with those in its heartbeat.
-func (r *Reports) Observe(now time.Time, job protocol.CID, from peer.ID, heartbeat []protocol.Preparation) {
+// Observe replaces a worker's preparations and progress for the job with those in its heartbeat.
+func (r *Reports) Observe(now time.Time, job protocol.CID, from peer.ID, heartbeat []protocol.Preparation, progress protocol.Progress) {
 	var own []protocol.Preparation
 	for _, p := range heartbeat {
 		if p.Job == job && p.Worker == from {
 			own = append(own, p)
 		}
 	}
-	if len(own) == 0 {
+	if len(own) == 0 && progress == (protocol.Progress{}) {
 		delete(r.byWorker, from)
 		return
 	}
@@ -34,7 +35,7 @@ func (r *Reports) Observe(now time.Time, job protocol.CID, from peer.ID, heartbe
 	if r.byWorker == nil {
 		r.byWorker = map[peer.ID]report{}
 	}
-	r.byWorker[from] = report{at: now, list: own}
+	r.byWorker[from] = report{at: now, list: own, progress: progress}
 }
 
 // List returns up to protocol.MaxPreparations preparations of the workers that still send heartbeats.
@@ -45,4 +46,14 @@ func (r *Reports) List(now time.Time) (list []protocol.Preparation) {
 		}
 	}
 	return list[:min(len(list), protocol.MaxPreparations)]
+}
+
+// Progress returns the sum of what the workers that still send heartbeats have reported.
+func (r *Reports) Progress(now time.Time) (sum protocol.Progress) {
+	for _, last := range r.byWorker {
+		if now.Sub(last.at) < protocol.ClaimTTL {
+			sum = sum.Plus(last.progress)
+		}
+	}
+	return sum
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/meshnode/meshnode/internal/base/lifetime"
 	"github.com/meshnode/meshnode/internal/core/job/candidate"
 	"github.com/meshnode/meshnode/internal/core/net/cluster"
+	"github.com/meshnode/meshnode/internal/core/task/scope"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/scheduler"
 )
@@ -92,6 +93,36 @@ func Check(ctx context.Context, c *cluster.Cluster, m *protocol.Manifest, lends 
 			return ctx.Err()
 		}
 	}
+}
+
+// BesideAncestors fails with api.ErrNoCapableNode if the function that received ctx would wait for ever for a subtask,
+// because it and its ancestors hold what that needs on every node that could run it.
+func BesideAncestors(ctx context.Context, c *cluster.Cluster, needs protocol.Needs) error {
+	held := scope.Of(ctx).Held
+	if len(held) == 0 {
+		return nil
+	}
+
+	var why []string
+	for _, n := range slices.Concat(c.Nodes(), c.Absent()) {
+		if isUndiscovered := n.Has.Cores == 0 && !n.NoWork && !n.Offline; isUndiscovered {
+			return nil
+		}
+		if !n.CanLater(needs) {
+			continue
+		}
+		lacks := n.LacksBeside(needs, held)
+		if lacks == "" {
+			return nil
+		}
+		why = append(why, fmt.Sprintf("the %s of %s", lacks, n.Has.Name))
+	}
+	if len(why) == 0 { // it has another problem
+		return nil
+	}
+	const advice = "a task that waits lends only its slots, so let the parent require less"
+	detail := fmt.Sprintf("a subtask needs %s, which the tasks that wait for it hold; %s", strings.Join(why, " or "), advice)
+	return cause.WithDetail(api.ErrNoCapableNode, detail)
 }
 
 // unable returns the nodes for which a task of a job would not wait.

@@ -15,7 +15,9 @@ import (
 	"github.com/meshnode/meshnode/internal/core/data/content"
 	"github.com/meshnode/meshnode/internal/core/data/replica"
 	"github.com/meshnode/meshnode/internal/core/net/cluster"
+	"github.com/meshnode/meshnode/internal/core/task"
 	"github.com/meshnode/meshnode/internal/core/task/ops"
+	"github.com/meshnode/meshnode/internal/core/task/scope"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/scheduler"
 	"github.com/meshnode/meshnode/storage"
@@ -109,6 +111,7 @@ func (b *builder) build(ctx context.Context) (m *protocol.Manifest, doc []byte, 
 	m.Inputs = b.roots
 	m.Bytes = b.bytes
 	m.Submitter = b.Cluster.ID()
+	m.Origin = scope.Origin(ctx)
 	m.Region = b.Cluster.Region()
 	if err := b.storeContent(ctx, m, data); err != nil {
 		return nil, nil, err
@@ -155,6 +158,7 @@ func Lay(
 			}
 			stage.Steps = append(stage.Steps, *p)
 		}
+		stage.Generates = s.Tasks > 0 && len(stage.Steps) > 0 && !task.TakesStreams(&stage.Steps[0])
 		if s.Combine != nil {
 			if stage.Combine, err = program(ctx, s.Combine); err != nil {
 				return nil, err

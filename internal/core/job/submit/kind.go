@@ -37,7 +37,7 @@ var kindOptions = []kindOption{
 	{
 		option:        protocol.OptionStartTime,
 		isSet:         func(s *api.JobSpec) bool { return !s.Schedule.IsZero() },
-		why:           "only scripts can have start times",
+		why:           "the commands of meshnode each cannot have start times",
 		whyForService: replicasStandAlone,
 	},
 	{

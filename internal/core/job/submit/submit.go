@@ -21,6 +21,7 @@ import (
 	"github.com/meshnode/meshnode/internal/base/lifetime"
 	"github.com/meshnode/meshnode/internal/base/quantity"
 	"github.com/meshnode/meshnode/internal/core/data/content"
+	"github.com/meshnode/meshnode/internal/core/data/entries"
 	"github.com/meshnode/meshnode/internal/core/data/replica"
 	"github.com/meshnode/meshnode/internal/core/net/cluster"
 	"github.com/meshnode/meshnode/internal/core/net/rpc"
@@ -48,11 +49,12 @@ type Service struct {
 	Replicas *replica.Service
 	Content  *content.Service
 	Secrets  *secret.Store
+	Entries  *entries.Entries
 	// Glob returns the files of the shared tree that a pattern selects.
 	Glob func(ctx context.Context, pattern string) ([]api.FileInfo, error)
 	Stat StatFunc // finds the directories that jobs mount
-	// JobState returns the state of a job; see client.Client.
-	JobState func(context.Context, protocol.CID) (protocol.JobState, error)
+	// JobState and LookUpJob are the methods State and Lookup of client.Client.
+	JobState, LookUpJob func(context.Context, protocol.CID) (protocol.JobState, error)
 	// Runnable fails with api.ErrNoCapableNode if no live node can run one of a job's stages.
 	Runnable  func(context.Context, *protocol.Manifest) error
 	EarlyJobs *EarlyJobs

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -27,7 +28,19 @@ func (c *Cluster) Readers(m *protocol.Manifest, ids []peer.ID) []peer.ID {
 	if !m.Coordinated() {
 		return ids
 	}
-	return slices.DeleteFunc(slices.Clone(ids), c.outdated)
+	unable := c.nonReaders(m)
+	return slices.DeleteFunc(slices.Clone(ids), func(id peer.ID) bool { return c.outdated(id) || unable[id] != "" })
+}
+
+// nonReaders returns the names of the members that are known not to read a manifest.
+func (c *Cluster) nonReaders(m *protocol.Manifest) map[peer.ID]string {
+	names := map[peer.ID]string{}
+	for _, member := range c.Members() {
+		if n := c.Node(member); n.CannotRead(m) {
+			names[member.ID] = cmp.Or(member.Name, member.ID.String())
+		}
+	}
+	return names
 }
 
 // CheckReaders fails with api.ErrOldMembers if a live storing member cannot read a manifest.
@@ -38,10 +51,14 @@ func (c *Cluster) CheckReaders(ctx context.Context, m *protocol.Manifest) error 
 	storing := c.Storing()
 	unknown := slices.DeleteFunc(c.Others(storing), func(id peer.ID) bool { return c.Wire.Has(id, protocol.FeatureCoordinated) })
 	c.Probe(ctx, unknown, DiscoverWait)
+	if m.Delayed() { // only its labels tell a member's level
+		c.Discover(ctx)
+	}
+
 	var names []string
-	for _, member := range c.Members() {
-		if slices.Contains(storing, member.ID) && c.outdated(member.ID) {
-			names = append(names, member.Name)
+	for id, name := range c.nonReaders(m) {
+		if slices.Contains(storing, id) {
+			names = append(names, name)
 		}
 	}
 	if len(names) == 0 {

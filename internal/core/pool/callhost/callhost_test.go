@@ -39,11 +39,11 @@ func startHosts(t *testing.T, members int) (hosts []*Host, mesh *clustertest.Mes
 
 // where calls the function in a session that spec modifies, and returns the node that answered.
 func where(ctx context.Context, h *Host, spec api.CallSpec) ([]string, error) {
-	m := &mapfunc.Mesh{Group: h.cfg.Group, Open: func(ctx context.Context, base api.CallSpec, to calls.Listener) (*calls.Session, error) {
+	m := &mapfunc.Mesh{Group: h.cfg.Group, CheckAncestors: h.CheckAncestors, Open: func(ctx context.Context, base api.CallSpec, to calls.Listener) (*calls.Session, error) {
 		spec.Func = base.Func
 		return h.Open(ctx, spec, to)
 	}}
-	return mapfunc.Map[int, string](ctx, m, "where", []int{0}, api.MapOptions{})
+	return mapfunc.Map[int, string](ctx, m, "where", []int{0}, mapfunc.Released(api.MapOptions{}))
 }
 
 func TestSessionRunsOnChosenNode(t *testing.T) {

@@ -5,9 +5,8 @@
 package callhost
 
 import (
-	"bytes"
 	"context"
-	"fmt"
+	"errors"
 	"log/slog"
 	"path/filepath"
 	"slices"
@@ -33,9 +32,12 @@ import (
 )
 
 const (
-	// maxStreams bounds the call streams and sessions of a node. Each stream is a worker that is
-	// running or waiting for a slot.
+	// maxStreams bounds the call streams from other nodes. Each is a worker that is running or waiting
+	// for a slot.
 	maxStreams = 1024
+	// maxOwn bounds a node's own sessions, and their workers on itself. Those count apart, so that a
+	// recursion can always go deeper where it is.
+	maxOwn = 1 << 14
 	// insideVar tells a worker the ID of its slot; see api.CallSpec.Inside.
 	insideVar = "MESHNODE_INSIDE"
 	// insideTask is the value of insideVar in a job's task, which cannot lend its slot.
@@ -86,7 +88,8 @@ type Host struct {
 	pools     poolList
 
 	mu      sync.Mutex
-	streams int
+	streams int                     // from other nodes
+	own     int                     // see maxOwn
 	slots   map[uint64]*engine.Slot // of running workers, by ID
 	engaged map[peer.ID]int         // this node's workers on each node, which load reports show late
 }
@@ -101,8 +104,11 @@ func New(cfg Config) *Host {
 
 // serve runs a worker for another node, for as long as its stream lasts.
 func (h *Host) serve(s pipes.Stream) {
-	leave, ok := h.enter()
-	if !ok {
+	leave, err := h.enter(&h.streams, maxStreams)
+	if err != nil {
+		if errors.Is(err, errTooMany) {
+			h.cfg.Cluster.Refuse(api.RefusedFlood)
+		}
 		s.Abort()
 		return
 	}
@@ -124,37 +130,40 @@ func (h *Host) countProcess(ctx context.Context) {
 	context.AfterFunc(ctx, func() { h.processes.Add(-1) })
 }
 
-// enter counts a stream or a session. It fails if there are too many, or if the node is stopping.
-func (h *Host) enter() (leave func(), ok bool) {
+var errTooMany = errors.New("too many pools, maps and subtasks are open on this node; make fewer at once, or recurse less deeply")
+
+// enter adds a stream or a session to a count. It fails if there are too many, or if the node is stopping.
+func (h *Host) enter(count *int, limit int) (leave func(), err error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if h.streams >= maxStreams {
-		h.cfg.Cluster.Refuse(api.RefusedFlood)
-		return nil, false
+	if *count >= limit {
+		return nil, errTooMany
 	}
 	leaveGroup, ok := h.cfg.Group.Enter()
 	if !ok {
-		return nil, false
+		return nil, context.Canceled
 	}
-	h.streams++
+
+	*count++
 	return func() {
 		defer leaveGroup()
 		h.mu.Lock()
 		defer h.mu.Unlock()
-		h.streams--
-	}, true
+		*count--
+	}, nil
 }
 
-// spawn runs f in a goroutine, unless enter fails.
-func (h *Host) spawn(f func()) bool {
-	leave, ok := h.enter()
-	if ok {
-		go func() {
-			defer leave()
-			f()
-		}()
+// spawn runs f in a goroutine for one of the node's own sessions, unless enter fails.
+func (h *Host) spawn(f func()) error {
+	leave, err := h.enter(&h.own, maxOwn)
+	if err != nil {
+		return err
 	}
-	return ok
+	go func() {
+		defer leave()
+		f()
+	}()
+	return nil
 }
 
 // Slot implements calls.Host.
@@ -205,8 +214,7 @@ func (h *Host) Start(ctx context.Context, from peer.ID, e *protocol.Engage, gran
 		h.countProcess(ctx)
 	}
 	if e.Program.Kind == protocol.Func {
-		return &funcWorker{runner: h.cfg.Runner, node: c.ID(),
-			ctx: calls.WithLender(task.WithGPUs(ctx, grant.GPUs), slot.Lend), name: e.Program.Func, to: to}, nil
+		return &funcWorker{runner: h.cfg.Runner, node: c.ID(), ctx: task.WithGPUs(ctx, grant.GPUs), engage: e, slot: slot, to: to}, nil
 	}
 	if h.Commands == nil {
 		return nil, &calls.RefusedError{Text: "it runs only Go functions"}
@@ -260,43 +268,3 @@ func needsOf(p *protocol.Program, reserve protocol.Require) protocol.Needs {
 	}
 	return needs
 }
-
-// funcWorker answers calls with a Go function of this program. It implements calls.Program.
-type funcWorker struct {
-	runner *task.Runner
-	node   peer.ID
-	ctx    context.Context // for the function, because the methods of a calls.Program take none
-	name   string
-	to     calls.Observer
-}
-
-// Call implements calls.Program. An error of the function is a reply.
-func (w *funcWorker) Call(call []byte) ([]byte, error) {
-	b := &calls.Batch{Node: w.node, Call: call}
-	var log bytes.Buffer
-	found, err := w.runner.Invoke(calls.WithBatch(w.ctx, b), w.name, &log)
-	if w.ctx.Err() != nil {
-		return nil, w.ctx.Err()
-	}
-	if log.Len() > 0 {
-		w.to.Logged(log.Bytes())
-	}
-	switch {
-	case !found:
-		return nil, fmt.Errorf("there is no function %q", w.name)
-	case err == nil && b.Reply == nil:
-		err = fmt.Errorf("the function %q cannot answer calls, because MapFunc did not make it", w.name)
-	case err == nil:
-		return b.Reply, nil
-	}
-	return calls.Marshal(calls.Values[int]{Error: err.Error()})
-}
-
-// Message implements calls.Program. Functions receive no messages.
-func (w *funcWorker) Message([]byte) {}
-
-// Ended implements calls.Program. A function never exits before its session ends.
-func (w *funcWorker) Ended() <-chan struct{} { return nil }
-
-// Close implements calls.Program.
-func (w *funcWorker) Close() error { return w.ctx.Err() }

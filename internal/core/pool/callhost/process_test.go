@@ -50,3 +50,5 @@ func TestProcessOutlastsASuspicion(t *testing.T) {
 		}
 	})
 }
+
+func (discard) Waits() {}

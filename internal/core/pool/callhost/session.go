@@ -17,11 +17,13 @@ import (
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/lifetime"
 	"github.com/meshnode/meshnode/internal/core/job/engine"
+	"github.com/meshnode/meshnode/internal/core/job/runnable"
 	"github.com/meshnode/meshnode/internal/core/job/submit"
 	"github.com/meshnode/meshnode/internal/core/net/cluster"
 	"github.com/meshnode/meshnode/internal/core/net/mesh/view"
 	"github.com/meshnode/meshnode/internal/core/net/pipes"
 	"github.com/meshnode/meshnode/internal/core/pool/calls"
+	"github.com/meshnode/meshnode/internal/core/task/scope"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/scheduler"
 	"github.com/meshnode/meshnode/storage"
@@ -58,16 +60,17 @@ func (h *Host) Open(ctx context.Context, spec api.CallSpec, to calls.Listener) (
 		hold.Release()
 		return nil, err
 	}
-	if !h.spawn(func() {
+	err = h.spawn(func() {
 		defer hold.Release()
 		defer h.listPool(s, spec)()
 		if !lifetime.Await(h.cfg.Group.Context(), s.Ended()) {
 			s.Close()
 		}
-	}) {
+	})
+	if err != nil {
 		s.Close()
 		hold.Release()
-		return nil, fmt.Errorf("opening a session of calls: %w", context.Canceled)
+		return nil, fmt.Errorf("opening a session of calls: %w", err)
 	}
 	return s, nil
 }
@@ -87,7 +90,7 @@ func (h *Host) open(ctx context.Context, hold *storage.Hold, spec api.CallSpec, 
 	}
 	if c := h.cfg.Cluster; !c.HasRole(c.ID(), protocol.RoleSubmit) {
 		// Nested work belongs to the submitter of its parent. Other nodes could not verify that, so it stays here.
-		nested := spec.Inside != "" || confinement.Tenant != ""
+		nested := spec.Inside != "" || scope.Of(ctx).Depth > 0 || confinement.Tenant != ""
 		if !nested || !allows(spec.Node, c.Name(), c.ID()) {
 			return nil, fmt.Errorf("%w: this node's membership lacks the role submit", api.ErrNoCapableNode)
 		}
@@ -105,12 +108,25 @@ func (h *Host) open(ctx context.Context, hold *storage.Hold, spec api.CallSpec, 
 	if m.leases {
 		h.cfg.Cluster.RefreshUsage(ctx)
 	}
+	parent := scope.Of(ctx)
 	s, err := calls.Open(ctx, calls.Options{Program: *program, Confinement: confinement, Reserve: spec.Reserve, Workers: spec.Workers,
-		Now: spec.Process, Borrow: spec.Inside == insideTask, Once: spec.Once, Secrets: secrets}, m, to)
+		Now: spec.Process, Borrow: spec.Inside == insideTask, Once: spec.Once, Secrets: secrets, Depth: parent.Depth, Family: parent.Family}, m, to)
 	if errors.Is(err, calls.ErrNoNodes) {
 		err = h.cfg.Cluster.ExplainBuilds(err, m.needs.Funcs)
 	}
 	return s, err
+}
+
+// CheckAncestors is runnable.BesideAncestors for the workers of a function.
+func (h *Host) CheckAncestors(ctx context.Context, name string, reserve protocol.Require) error {
+	if !reserve.Reserves() {
+		return nil
+	}
+	id, err := h.cfg.Cluster.ResolveFunc(name)
+	if err != nil {
+		return err
+	}
+	return runnable.BesideAncestors(ctx, h.cfg.Cluster, needsOf(&protocol.Program{Kind: protocol.Func, Func: id}, reserve))
 }
 
 // allows reports whether api.CallSpec.Node permits the node with this name and ID.
@@ -277,15 +293,16 @@ func (m *sessionMesh) dialSelf(ctx context.Context) (io.ReadWriteCloser, error) 
 		m.host.engage(m.cluster.ID(), -1)
 		_ = far.Close()
 	}
-	if !m.host.spawn(func() {
+	err := m.host.spawn(func() {
 		defer done()
 		ctx, stop := context.WithCancel(ctx)
 		defer stop()
 		defer context.AfterFunc(ctx, func() { _ = far.Close() })()
 		_ = calls.Serve(ctx, far, m.cluster.ID(), m.host) // the session sees the failure at its end
-	}) {
+	})
+	if err != nil {
 		done()
-		return nil, context.Canceled
+		return nil, err
 	}
 	return near, nil
 }

@@ -3,6 +3,7 @@ package calls
 import (
 	"errors"
 	"slices"
+	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
 )
@@ -23,6 +24,8 @@ const (
 	// maxLostNodes is the number of nodes that may be lost with a call before it fails. It bounds the
 	// harm of a call that crashes its nodes.
 	maxLostNodes = 5
+	// avoidFor is how long a call whose items have failed waits for a slot on another node.
+	avoidFor = 5 * time.Second
 )
 
 // exitCause says what a worker's exit means for its calls.
@@ -103,4 +106,16 @@ func (s *Session) mustAvoid(c *call, w *worker) bool {
 	return slices.ContainsFunc(s.workers, func(other *worker) bool {
 		return other.place.ID == w.place.ID && slices.ContainsFunc(other.assigned, (*call).isolated)
 	})
+}
+
+// prefersAnother reports whether c has failed on the node of w, and should wait for another node. It does for as long
+// as such a node works for the session, and otherwise for avoidFor.
+func (s *Session) prefersAnother(now time.Time, c *call, w *worker) bool {
+	if !slices.Contains(c.avoid, w.place.ID) {
+		return false
+	}
+	if now.Sub(c.made) < avoidFor {
+		return slices.ContainsFunc(s.places, func(p Node) bool { return s.usable(p.ID) && !slices.Contains(c.avoid, p.ID) })
+	}
+	return slices.ContainsFunc(s.workers, func(other *worker) bool { return other.available() && !slices.Contains(c.avoid, other.place.ID) })
 }

@@ -51,7 +51,7 @@ func Connect(open func(Listener) (*Session, error), closed error) (_ *Client, er
 
 // Call submits a call, and blocks while the session's queue is full. It calls done exactly once, even
 // if ctx ends first.
-func (c *Client) Call(ctx context.Context, body []byte, done func(reply []byte, err error)) {
+func (c *Client) Call(ctx context.Context, r Request, done func(reply []byte, err error)) {
 	c.mu.Lock()
 	if err := errors.Join(ctx.Err(), c.err); err != nil {
 		c.mu.Unlock()
@@ -73,7 +73,7 @@ func (c *Client) Call(ctx context.Context, body []byte, done func(reply []byte, 
 		done(reply, err)
 	}
 	c.mu.Unlock()
-	if err := c.session.Call(id, body); err != nil {
+	if err := c.session.request(id, r); err != nil {
 		c.answer(id, nil, c.explain(err))
 	}
 }

@@ -1,6 +1,7 @@
 package calls
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -63,13 +64,13 @@ func (s *Session) dispatch() {
 	s.urge(waiting - soon)
 }
 
-// assignQueued assigns calls in their order until no worker accepts the next one. An isolated call may
+// assignQueued assigns calls in their order until no worker accepts the next one. A call that avoids nodes may
 // wait although workers are idle, so the others pass it.
 func (s *Session) assignQueued(now time.Time) {
 	var passed []*call
 	for c := s.queue.peek(); c != nil; c = s.queue.peek() {
 		w := s.leastLoaded(now, c)
-		if w == nil && !c.isolated() {
+		if w == nil && !slices.ContainsFunc(s.workers, func(w *worker) bool { return w.accepts(now, c) }) {
 			break
 		}
 		s.queue.pop()
@@ -86,7 +87,7 @@ func (s *Session) assignQueued(now time.Time) {
 func (s *Session) leastLoaded(now time.Time, c *call) *worker {
 	var best *worker
 	for _, w := range s.workers {
-		if !w.accepts(now, c) || s.mustAvoid(c, w) {
+		if !w.accepts(now, c) || s.mustAvoid(c, w) || s.prefersAnother(now, c, w) {
 			continue
 		}
 		if best == nil || len(w.assigned) < len(best.assigned) {
@@ -105,7 +106,11 @@ func (s *Session) assign(now time.Time, w *worker, c *call) {
 	w.assigned = append(w.assigned, c)
 	w.bytes += len(c.body)
 	w.sent++
-	w.out.Post(KindCall, c.body)
+	if w.readsHeaders {
+		w.out.Post(KindCall, c.header, c.body)
+	} else {
+		w.out.Post(KindCall, c.body)
+	}
 }
 
 // startWorkers starts workers until there are want of them or the capacity is reached.
@@ -158,7 +163,7 @@ func (s *Session) pickNode() *Node {
 	}
 	now := time.Now()
 	var best *Node
-	var least [2]int
+	var least [3]int
 	for i := range s.places {
 		p := &s.places[i]
 		has := ours[p.ID]
@@ -167,7 +172,7 @@ func (s *Session) pickNode() *Node {
 		if !s.usable(p.ID) || full || backingOff {
 			continue
 		}
-		rank := [2]int{max(0, max(p.Load, has)+1-p.Slots), has}
+		rank := [3]int{max(0, max(p.Load, has)+1-p.Slots), has, s.tieBreaker(i)}
 		if best == nil || slices.Compare(rank[:], least[:]) < 0 {
 			best, least = p, rank
 		}
@@ -181,6 +186,7 @@ func (s *Session) rebalance(now time.Time) {
 	s.expectReplies()
 	s.hedge()
 	s.relocate(now)
+	s.dismissIdle()
 	// Calls must not stay queued behind a slow call, even if no other worker is idle yet: the
 	// session starts workers only for calls in its own queue, and the slow call may be waiting for
 	// one of them, as at a barrier.
@@ -195,12 +201,18 @@ func (s *Session) rebalance(now time.Time) {
 	}
 }
 
-// speculate starts the oldest straggling call on an idle worker too.
+// speculate starts the oldest straggling call on an idle worker too. A call is slow only next to one that has ended,
+// and never if it has subtasks, which a second run would all repeat.
 func (s *Session) speculate(now time.Time) {
+	if s.avgDuration == 0 {
+		return
+	}
+
 	var slow *call
 	for _, w := range s.workers {
 		for _, c := range w.assigned {
-			straggles := !c.done && len(c.workers) == 1 && now.Sub(c.since) > speculateAfter+3*w.avgDuration
+			mayRepeat := !c.done && !c.isParent && len(c.workers) == 1
+			straggles := mayRepeat && now.Sub(c.since) > speculateAfter+3*cmp.Or(w.avgDuration, s.avgDuration)
 			if straggles && (slow == nil || c.since.Before(slow.since)) {
 				slow = c
 			}

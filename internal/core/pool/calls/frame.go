@@ -17,12 +17,16 @@ const (
 	KindCall      frame.Kind = 'C'
 	kindRecall    frame.Kind = 'U' // return the calls that have not started
 	kindReturnAck frame.Kind = 'A' // acknowledges kindReturn; later calls are new
-	kindReady     frame.Kind = 'S' // the worker has a slot and accepts calls
+	kindReady     frame.Kind = 'S' // the worker has a slot and accepts calls; see readsHeaders
 	KindReply     frame.Kind = 'R' // answers the oldest unanswered call
 	kindReturn    frame.Kind = 'B' // returnedCalls
 	kindLog       frame.Kind = 'L'
 	KindMessage   frame.Kind = 'M' // a message to or from the worker
 	kindDisengage frame.Kind = 'D' // protocol.Disengaged; the last frame
+
+	// These go only to a caller of protocol.LevelCalls.
+	kindReplyPart frame.Kind = 'Q' // a leading part of the next reply
+	kindWaits     frame.Kind = 'W' // the oldest unanswered call has subtasks
 
 	// These have a flag as their body; see preempt.go.
 	kindCanPreempt frame.Kind = 'P' // the waiting worker could start in the room of preemptible scripts
@@ -35,6 +39,9 @@ const (
 	// readSize is the size of a stream's read buffer.
 	readSize = 64 << 10
 )
+
+// readsHeaders is the body of kindReady from a node that accepts a header before a call. Earlier releases send none.
+var readsHeaders = []byte{1}
 
 // ReadFrame reads a frame that may hold a call.
 func ReadFrame(r *bufio.Reader) (frame.Kind, []byte, error) {

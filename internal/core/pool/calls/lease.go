@@ -71,7 +71,4 @@ func (s *Session) relocate(now time.Time) {
 }
 
 // NeedsLease reports whether a worker with this reservation needs more than one slot.
-func NeedsLease(r protocol.Require) bool {
-	needsDevices := r.MilliGPUs > 0 || r.GPUMemory > 0 || len(r.Resources) > 0
-	return r.Cores > 1 || r.Memory > 0 || needsDevices
-}
+func NeedsLease(r protocol.Require) bool { return r.Cores > 1 || r.Reserves() }

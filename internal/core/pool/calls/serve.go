@@ -60,6 +60,8 @@ type Slot interface {
 type Observer interface {
 	Logged(text []byte)
 	Messaged(body []byte) error
+	// Waits reports that the current call has subtasks.
+	Waits()
 }
 
 // Program is a running worker. It answers one call at a time.
@@ -109,7 +111,7 @@ func Serve(ctx context.Context, stream io.ReadWriter, from peer.ID, h Host) erro
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	p := &workerServer{out: frame.NewOutbox(), wake: make(chan struct{}, 1), callerUrges: e.Urges}
+	p := &workerServer{out: frame.NewOutbox(), wake: make(chan struct{}, 1), callerUrges: e.Urges, callerLevel: e.Level}
 	var others sync.WaitGroup
 	defer others.Wait()
 	defer p.out.Close()
@@ -157,6 +159,7 @@ type workerServer struct {
 	urged       atomic.Bool // the caller's last kindUrge
 	canPreempt  bool        // the last kindCanPreempt; used only by work
 	callerUrges bool        // see protocol.Engage
+	callerLevel protocol.Level
 
 	mu    sync.Mutex // guards all below
 	queue [][]byte   // calls that have not started
@@ -173,7 +176,7 @@ type workerServer struct {
 // listen handles the caller's frames.
 func (p *workerServer) listen(in *bufio.Reader) error {
 	for {
-		kind, body, err := ReadFrame(in)
+		kind, body, err := frame.Read(in, nil, protocol.MaxCall+maxHeader+headroom)
 		if err != nil {
 			return err
 		}
@@ -247,7 +250,7 @@ func (p *workerServer) next() ([]byte, bool) {
 // work starts the worker and feeds it calls whenever it holds a slot. It returns the reason for the
 // worker's exit, or the error of ctx.
 func (p *workerServer) work(ctx context.Context, from peer.ID, e *protocol.Engage, h Host) error {
-	slot := h.Slot(scheduler.Caller{Peer: from, Session: e.Session, Urges: e.Urges}, e.Now)
+	slot := h.Slot(scheduler.Caller{Peer: from, Session: e.Session, Urges: e.Urges, Family: e.Family, Depth: e.Depth}, e.Now)
 	lease, err := h.Lease(from, e, slot)
 	if err != nil {
 		return err
@@ -270,7 +273,7 @@ func (p *workerServer) work(ctx context.Context, from peer.ID, e *protocol.Engag
 	p.started(program)
 	for waited := true; ; {
 		if waited {
-			p.out.Post(kindReady)
+			p.out.Post(kindReady, readsHeaders)
 		}
 		for {
 			if more, err := p.runCalls(ctx, program, slot); err != nil {
@@ -324,11 +327,22 @@ func (p *workerServer) runCalls(ctx context.Context, program Program, slot Slot)
 		if err != nil {
 			return false, err
 		}
-		if err := p.out.Send(KindReply, reply); err != nil {
+		if err := p.reply(reply); err != nil {
 			return false, err
 		}
 	}
 	return !slot.Wanted(), nil
+}
+
+// reply sends a reply. Only a caller of protocol.LevelCalls gets one that needs several frames.
+func (p *workerServer) reply(reply []byte) error {
+	for len(reply) > protocol.MaxCall {
+		if err := p.out.Send(kindReplyPart, reply[:protocol.MaxCall]); err != nil {
+			return err
+		}
+		reply = reply[protocol.MaxCall:]
+	}
+	return p.out.Send(KindReply, reply)
 }
 
 // await waits for a call. It returns false if ctx ends, the worker exits or idle fires first.
@@ -400,3 +414,10 @@ func (p *workerServer) Logged(text []byte) { p.out.Offer(kindLog, text) }
 
 // Messaged implements Observer.
 func (p *workerServer) Messaged(body []byte) error { return p.out.Send(KindMessage, body) }
+
+// Waits implements Observer.
+func (p *workerServer) Waits() {
+	if p.callerLevel >= protocol.LevelCalls {
+		p.out.Post(kindWaits)
+	}
+}

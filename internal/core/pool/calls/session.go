@@ -60,6 +60,9 @@ type Options struct {
 	// Once disables speculative execution, so that a call is retried only after its worker has
 	// exited.
 	Once bool
+	// Depth and Family are those of protocol.Engage. The default Family is the session itself.
+	Depth  int
+	Family uint64
 
 	Confinement protocol.Confinement
 	Secrets     []protocol.Secret // for the workers' environment
@@ -115,8 +118,9 @@ type Session struct {
 	queue         callQueue
 	firstCall     []byte // see SetFirstCall
 	workers       []*worker
-	lastWorkerID  uint64 // number of workers ever started
-	memory        int64  // bytes that new workers reserve, because a node ran out of memory
+	avgDuration   time.Duration // like that of a worker; 0 before the first reply
+	lastWorkerID  uint64        // number of workers ever started
+	memory        int64         // bytes that new workers reserve, because a node ran out of memory
 	places        []Node
 	failed        map[peer.ID]*nodeFailures
 	noNodesSince  time.Time // since when no node has been available
@@ -129,13 +133,17 @@ type Session struct {
 
 // call is a pending call.
 type call struct {
-	id      uint64
-	body    []byte
-	workers []*worker // the workers that it is assigned to
-	since   time.Time // when it was last assigned
-	deaths  int       // workers that crashed while running it
-	outages []outage  // at most maxLostNodes
-	done    bool      // answered or canceled
+	id       uint64
+	body     []byte
+	header   []byte
+	avoid    []peer.ID // see Request
+	made     time.Time
+	isParent bool      // it has subtasks
+	workers  []*worker // the workers that it is assigned to
+	since    time.Time // when it was last assigned
+	deaths   int       // workers that crashed while running it
+	outages  []outage  // at most maxLostNodes
+	done     bool      // answered or canceled
 }
 
 // Open starts a session. It returns an error that wraps ErrNoNodes if no node can run the workers.
@@ -190,7 +198,19 @@ func (s *Session) end(why error) {
 
 // Call submits a call with a new ID, and blocks while the queue is full. If the session has ended,
 // Call returns the reason.
-func (s *Session) Call(id uint64, body []byte) error {
+func (s *Session) Call(id uint64, body []byte) error { return s.request(id, Request{Body: body}) }
+
+// Request is a call to a Go function.
+type Request struct {
+	Body   []byte
+	Header protocol.CallHeader // workers of earlier releases do not get it
+	// Avoid lists the nodes on which the call's items have failed. Such a call goes before all others.
+	Avoid []peer.ID
+}
+
+// request is Call for a Request.
+func (s *Session) request(id uint64, r Request) error {
+	body := r.Body
 	if len(body) > protocol.MaxCall {
 		return fmt.Errorf("%w: a call of %d bytes, at most %d", ErrInvalidCall, len(body), protocol.MaxCall)
 	}
@@ -207,9 +227,13 @@ func (s *Session) Call(id uint64, body []byte) error {
 	case s.calls[id] != nil:
 		return fmt.Errorf("%w: duplicate call number %d", ErrInvalidCall, id)
 	}
-	c := &call{id: id, body: body}
+	c := &call{id: id, body: body, header: encodeHeader(r.Header), avoid: r.Avoid, made: time.Now()}
 	s.calls[id] = c
-	s.queue.add(c)
+	if len(c.avoid) > 0 {
+		s.queue.pushFront([]*call{c})
+	} else {
+		s.queue.add(c)
+	}
 	if len(s.calls) == 1 {
 		s.mesh.Busy(true)
 		lifetime.Signal(s.wake)
@@ -221,13 +245,16 @@ func (s *Session) Call(id uint64, body []byte) error {
 // ErrInvalidCall is returned by Call for an invalid call.
 var ErrInvalidCall = errors.New("invalid call")
 
-// Forget cancels a call. If the call has already started, its reply is dropped.
+// Forget cancels a call. If the call has already started, its reply is dropped, and a Go function's context is canceled.
 func (s *Session) Forget(id uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if c := s.calls[id]; c != nil && !c.done {
 		c.done = true
 		s.remove(c)
+		for _, w := range c.workers {
+			s.stopIfUseless(w)
+		}
 	}
 }
 

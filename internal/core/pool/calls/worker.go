@@ -2,6 +2,7 @@ package calls
 
 import (
 	"bufio"
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -23,22 +24,23 @@ type worker struct {
 	stop    context.CancelFunc // closes its stream
 	borrows bool               // see Options.Borrow
 
-	ready       bool // accepts calls
-	started     bool // has been ready at least once
-	prepared    bool // has answered the session's first call
-	paused      bool // is waiting for a slot
-	canPreempt  bool // see kindCanPreempt
-	urged       bool // see kindUrge
-	recalling   bool // was asked to return the calls that have not started
-	retired     bool // its node gets no more calls
-	suspected   bool // its node has stopped answering; see suspect.go
-	evicted     bool // is retired because its node was paused
-	assigned    []*call
-	bytes       int           // total size of the assigned calls
-	sent        uint64        // calls sent, minus those returned
-	since       time.Time     // when it started its current call
-	avgDuration time.Duration // moving average of a call's duration
-	replies     int
+	ready        bool // accepts calls
+	started      bool // has been ready at least once
+	prepared     bool // has answered the session's first call
+	paused       bool // is waiting for a slot
+	canPreempt   bool // see kindCanPreempt
+	urged        bool // see kindUrge
+	recalling    bool // was asked to return the calls that have not started
+	retired      bool // its node gets no more calls
+	suspected    bool // its node has stopped answering; see suspect.go
+	readsHeaders bool
+	evicted      bool // is retired because its node was paused
+	assigned     []*call
+	bytes        int           // total size of the assigned calls
+	sent         uint64        // calls sent, minus those returned
+	since        time.Time     // when it started its current call
+	avgDuration  time.Duration // moving average of a call's duration
+	replies      int
 }
 
 // accepts reports whether the worker can be given c, either to start now or pipelined.
@@ -74,7 +76,8 @@ func (s *Session) runWorker(w *worker) {
 	s.mu.Lock()
 	w.stop = stop
 	engage := protocol.Engage{Session: s.id, Program: s.o.Program, Now: s.o.Now || w.borrows, Reserve: s.o.Reserve,
-		Memory: s.memory, Confinement: s.o.Confinement, Secrets: s.o.Secrets, Urges: true}
+		Memory: s.memory, Confinement: s.o.Confinement, Secrets: s.o.Secrets, Urges: true,
+		Level: protocol.CurrentLevel, Depth: s.o.Depth, Family: cmp.Or(s.o.Family, s.id)}
 	s.mu.Unlock()
 	stream, err := s.mesh.Dial(ctx, w.place.ID)
 	if err != nil {
@@ -101,6 +104,7 @@ var errStream = errors.New("its node is gone")
 
 // readFrames handles a worker's frames until it exits.
 func (s *Session) readFrames(w *worker, in *bufio.Reader) error {
+	var parts []byte // of the next reply
 	for {
 		kind, body, err := ReadFrame(in)
 		if err != nil {
@@ -115,11 +119,22 @@ func (s *Session) readFrames(w *worker, in *bufio.Reader) error {
 			if w.started || !w.retired { // otherwise it is being relocated
 				w.ready, w.started, w.paused = true, true, false
 			}
+			w.readsHeaders = bytes.Equal(body, readsHeaders)
 			s.assignFirstCall(w)
 			s.dispatch()
 			s.mu.Unlock()
+		case kindReplyPart:
+			parts = append(parts, body...)
+			if int64(len(parts)) > protocol.MaxReply {
+				err = fmt.Errorf("%w: a reply is too large", frame.ErrMalformed)
+			}
 		case KindReply:
+			if parts != nil {
+				body, parts = append(parts, body...), nil
+			}
 			err = s.replied(w, body)
+		case kindWaits:
+			s.noteParent(w)
 		case kindReturn:
 			err = s.returned(w, body)
 		case kindCanPreempt:
@@ -160,6 +175,7 @@ func (s *Session) replied(w *worker, reply []byte) error {
 		w.prepared = true
 	} else {
 		w.countReply(now.Sub(w.since))
+		s.avgDuration = movingAverage(s.avgDuration, now.Sub(w.since))
 	}
 	w.since = now
 	first := !c.done
@@ -182,8 +198,12 @@ func (s *Session) replied(w *worker, reply []byte) error {
 // countReply records a reply to one of the caller's calls.
 func (w *worker) countReply(took time.Duration) {
 	w.replies++
-	w.avgDuration = cmp.Or(w.avgDuration, took)
-	w.avgDuration = max(1, (3*w.avgDuration+took)/4)
+	w.avgDuration = movingAverage(w.avgDuration, took)
+}
+
+// movingAverage adds a duration to an average, which is 0 only before the first.
+func movingAverage(average, took time.Duration) time.Duration {
+	return max(1, (3*cmp.Or(average, took)+took)/4)
 }
 
 // returned requeues the calls that a worker has not started.
@@ -212,6 +232,7 @@ func (s *Session) returned(w *worker, body []byte) error {
 		c.workers = slices.DeleteFunc(c.workers, func(x *worker) bool { return x == w })
 	}
 	s.queue.pushFront(rest)
+	s.stopIfUseless(w)
 	if w.retired && len(w.assigned) == 0 {
 		w.stop()
 	}

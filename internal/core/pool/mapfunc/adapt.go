@@ -3,29 +3,25 @@ package mapfunc
 import (
 	"bufio"
 	"bytes"
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
-	"path/filepath"
-	"runtime"
-	"runtime/debug"
-	"strings"
 	"time"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/core/pool/calls"
+	"github.com/meshnode/meshnode/internal/core/pool/value"
 	"github.com/meshnode/meshnode/internal/core/task"
+	"github.com/meshnode/meshnode/internal/core/task/program"
 	"github.com/meshnode/meshnode/protocol"
 )
 
 const (
 	// maxLine bounds one encoded item.
 	maxLine = 64 << 20
-	// maxStack bounds the stack that is reported for an item that panicked.
-	maxStack = 8 << 10
 	// argsPrefix marks the arguments of a map. Other jobs may call the same function with their own.
 	argsPrefix = "map1 "
 )
@@ -66,151 +62,129 @@ type itemFailure struct {
 	Log  string `json:"log,omitempty"`
 }
 
-// Adapt implements node.MapFunc. The returned function answers a call if its context has one, and
-// otherwise maps the lines of a task's input.
+// Adapt implements node.MapFunc. The returned function answers a pool's call or a durable call if its context has one,
+// and otherwise maps the lines of a task's input.
 func Adapt[In, Out any](f func(context.Context, In) (Out, error)) task.Func {
-	return func(ctx context.Context, in io.Reader, out, _ io.Writer) error {
-		if b := calls.BatchOf(ctx); b != nil {
-			return mapBatch(ctx, b, f)
-		}
-		lines := bufio.NewScanner(in)
-		lines.Buffer(nil, maxLine)
-		args, index := argsOf(ctx)
-		for lines.Scan() {
-			line, err := mapLine(ctx, args, index, f, lines.Bytes())
-			if err != nil {
-				return err
-			}
-			if _, err := out.Write(line); err != nil {
-				return fmt.Errorf("writing a value: %w", err)
-			}
-			if index >= 0 {
-				index++
-			}
-		}
-		return lines.Err()
-	}
+	return adapter[In, Out]{f: f, loose: true}.run
 }
 
-// mapLine calls f with one item, and returns the line with its value or, in a partial result, its
-// failure.
-func mapLine[In, Out any](ctx context.Context, args jobArgs, index int, f func(context.Context, In) (Out, error), item []byte) (line []byte, err error) {
-	if index >= 0 {
-		defer func() { // callers of earlier releases parse the text of the panic or the error
-			switch p := recover(); {
-			case p != nil && args.Partial:
-				line, err = failureLine(describePanic(p)), nil
-			case p != nil:
-				task.BlameItem(ctx, index, describePanic(p).Text)
-				panic(fmt.Sprintf("item %d: %v%s", index, p, panicLocation())) // the task's log gets both stacks
-			case err != nil && args.Partial && ctx.Err() == nil:
-				line, err = failureLine(itemFailure{Text: err.Error()}), nil
-			case err != nil:
-				task.BlameItem(ctx, index, err.Error())
-				err = fmt.Errorf("item %d: %w", index, err)
-			}
-		}()
+// AdaptExactly is Adapt for package call; see value.Format.
+func AdaptExactly[In, Out any](f func(context.Context, In) (Out, error)) task.Func {
+	return adapter[In, Out]{f: f}.run
+}
+
+// adapter runs a typed function as a task.Func.
+type adapter[In, Out any] struct {
+	f     func(context.Context, In) (Out, error)
+	loose bool
+}
+
+func (a adapter[In, Out]) run(ctx context.Context, in io.Reader, out, log io.Writer) error {
+	if b := calls.BatchOf(ctx); b != nil {
+		return a.mapBatch(ctx, b)
 	}
-	var in In
-	if err := json.Unmarshal(item, &in); err != nil {
-		return nil, fmt.Errorf("decoding an item: %w", err)
+	if v := task.Of(ctx); v != nil {
+		if call, isDurable := ParseDurable(v.Args); isDurable {
+			return a.callDurably(ctx, call, in, out, log)
+		}
+		if v.Generates() {
+			return cause.Mark(errors.New("a typed function needs items, but its stage has no input"), task.ErrPermanent)
+		}
 	}
-	value, err := callWithin(ctx, args.Limit, f, in)
+	args, first := argsOf(ctx)
+	return a.mapLines(ctx, args, first, in, out, log)
+}
+
+// mapBatch calls the function with each item of a call, and sets the reply.
+func (a adapter[In, Out]) mapBatch(ctx context.Context, b *calls.Batch) error {
+	format := value.Format{First: notationOf(b.Call), Loose: a.loose}
+	q, undecoded, err := decodeItems[In](format, b.Call)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	if line, err = json.Marshal(value); err != nil {
-		return nil, fmt.Errorf("encoding a value: %w", err)
-	}
-	if args.Partial {
-		line = append([]byte{valueMark}, line...)
-	}
-	return append(line, '\n'), nil
-}
 
-func failureLine(f itemFailure) []byte {
-	line, _ := json.Marshal(f) // cannot fail for strings
-	return append(append([]byte{failureMark}, line...), '\n')
-}
-
-// mapBatch calls f with each item of a call, and sets the reply.
-func mapBatch[In, Out any](ctx context.Context, b *calls.Batch, f func(context.Context, In) (Out, error)) error {
-	marshal, unmarshal := calls.Marshal, calls.Unmarshal
-	if calls.IsJSON(b.Call) {
-		marshal, unmarshal = json.Marshal, json.Unmarshal
-	}
-	var q calls.Items[In]
-	if err := unmarshal(b.Call, &q); err != nil {
-		return fmt.Errorf("decoding the items: %w", err)
-	}
-	a := calls.Values[Out]{Values: make([]Out, len(q.Items))}
+	r := reply[Out]{format: format, node: b.Node, values: make([]Out, len(q.Items))}
 	for i, in := range q.Items {
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
-		var failure itemFailure
-		if a.Values[i], failure = callSafely(ctx, q.Limit, f, in); failure.Text != "" {
-			a.Failed = append(a.Failed, calls.Failure{Index: i, Node: []byte(b.Node), Text: failure.Text, Log: failure.Log})
+		if undecoded != nil && undecoded[i] != nil {
+			r.fail(i, decodingFailure(undecoded[i]))
+			continue
+		}
+		var failed *failure
+		if r.values[i], failed = callWithin(ctx, q.Limit, a.f, in); failed != nil {
+			r.fail(i, failed)
 		}
 	}
-	reply, err := marshal(a)
+	b.Reply, err = r.encode(b.Level >= protocol.LevelCalls)
+	return err
+}
+
+// mapLines calls the function with each line of in, and writes a line with its value or, in a partial result, its failure.
+func (a adapter[In, Out]) mapLines(ctx context.Context, args jobArgs, index int, in io.Reader, out, log io.Writer) error {
+	lines := bufio.NewScanner(in)
+	lines.Buffer(nil, maxLine)
+	for lines.Scan() {
+		line, failed := a.mapLine(ctx, args, lines.Bytes())
+		switch {
+		case failed == nil && args.Partial:
+			line = append([]byte{valueMark}, line...)
+		case failed != nil && args.Partial && ctx.Err() == nil:
+			line = failureLine(failed)
+		case failed != nil:
+			return blame(ctx, index, failed, log)
+		}
+		if _, err := out.Write(append(line, '\n')); err != nil {
+			return fmt.Errorf("writing a value: %w", err)
+		}
+		if index >= 0 {
+			index++
+		}
+	}
+	return lines.Err()
+}
+
+func (a adapter[In, Out]) mapLine(ctx context.Context, args jobArgs, item []byte) ([]byte, *failure) {
+	format := value.Format{First: value.JSON, Loose: a.loose}
+	in, err := value.Decode[In](format, item)
 	if err != nil {
-		return fmt.Errorf("encoding the values: %w", err)
+		return nil, decodingFailure(err)
 	}
-	if len(reply) > protocol.MaxCall {
-		return fmt.Errorf("the values of %d items have %d bytes; the limit for a reply is %d", len(q.Items), len(reply), protocol.MaxCall)
+	out, failed := callWithin(ctx, args.Limit, a.f, in)
+	if failed != nil {
+		return nil, failed
 	}
-	b.Reply = reply
-	return nil
-}
 
-// callSafely calls f, and converts an error or a panic to a failure.
-func callSafely[In, Out any](ctx context.Context, limit time.Duration, f func(context.Context, In) (Out, error), in In) (value Out, failure itemFailure) {
-	defer func() {
-		if p := recover(); p != nil {
-			failure = describePanic(p)
+	// The output of a job that is not a map is text for any reader, and need not decode to the same type.
+	if isMap := len(args.First) > 0; !isMap {
+		if line, err := json.Marshal(out); err == nil && !value.MayHaveReplacedBytes(line) {
+			return line, nil
 		}
-	}()
-	result, err := callWithin(ctx, limit, f, in)
+	}
+	line, err := value.Encode(format, out)
 	if err != nil {
-		return value, itemFailure{Text: cmp.Or(err.Error(), "an error without a message")}
+		return nil, encodingFailure(err)
 	}
-	return result, failure
+	return line, nil
 }
 
-// callWithin calls f with a context that is canceled after limit, if that is positive.
-func callWithin[In, Out any](ctx context.Context, limit time.Duration, f func(context.Context, In) (Out, error), in In) (Out, error) {
-	if limit <= 0 {
-		return f(ctx, in)
-	}
-	timed, cancel := context.WithTimeout(ctx, limit)
-	defer cancel()
-	value, err := f(timed, in)
-	if err != nil && ctx.Err() == nil && errors.Is(timed.Err(), context.DeadlineExceeded) {
-		err = fmt.Errorf("it took longer than its limit of %s: %w", limit, err)
-	}
-	return value, err
+func failureLine(f *failure) []byte {
+	line, _ := json.Marshal(itemFailure{Text: f.Error(), Log: f.stack}) // cannot fail for strings
+	return append([]byte{failureMark}, line...)
 }
 
-// describePanic must be called from the deferred function that recovered p.
-func describePanic(p any) itemFailure {
-	stack := debug.Stack()
-	return itemFailure{fmt.Sprintf("panicked: %v%s", p, panicLocation()), string(stack[:min(len(stack), maxStack)])}
-}
-
-// panicLocation names the line that panicked. It must be called during a deferred function.
-func panicLocation() string {
-	const maxDepth = 64
-	pcs := make([]uintptr, maxDepth)
-	frames := runtime.CallersFrames(pcs[:runtime.Callers(1, pcs)])
-	for panicking := false; ; {
-		frame, more := frames.Next()
-		if panicking && !strings.HasPrefix(frame.Function, "runtime.") {
-			return fmt.Sprintf(" (at %s:%d)", filepath.Base(frame.File), frame.Line)
-		}
-		panicking = panicking || frame.Function == "runtime.gopanic"
-		if !more {
-			return ""
-		}
+// blame fails a task because of one item, whose index is negative if the task is not part of a map. Callers of earlier
+// releases parse the text of the panic or the error.
+func blame(ctx context.Context, index int, f *failure, log io.Writer) error {
+	item := ""
+	if index >= 0 {
+		task.BlameItem(ctx, index, f.Error())
+		item = fmt.Sprintf("item %d: ", index)
 	}
+	if f.panicked == nil {
+		return fmt.Errorf("%s%w", item, f)
+	}
+	fmt.Fprintf(log, "panic: %v\n\n%s", f.panicked, f.stack)
+	return &program.Error{Kind: protocol.FailTrap, Text: fmt.Sprintf("panicked: %s%v%s", item, f.panicked, f.location)}
 }

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/meshnode/meshnode/internal/core/pool/value"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -29,7 +30,9 @@ func TestSplitsCoverAllItemsInOrder(t *testing.T) {
 		items[i], want[i] = strings.Repeat("\n", i%17), i%17
 	}
 	var input, output bytes.Buffer
-	splits, err := writeItems(&input, items)
+	m := mapping[string, int]{items: items, ended: make([]bool, len(items))}
+	_, lengths, err := m.writeRemaining(&input)
+	splits := divide(lengths)
 	if err != nil || len(splits.pieces) < targetTasks/2 || len(splits.pieces) > targetTasks+1 {
 		t.Fatalf("got %d splits, %v", len(splits.pieces), err)
 	}
@@ -42,7 +45,7 @@ func TestSplitsCoverAllItemsInOrder(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if got, _, err := readValues[int](&output, false); err != nil || !slices.Equal(got, want) {
+	if got, _, err := readValues[int](&output, value.OfMap, false); err != nil || !slices.Equal(got, want) {
 		t.Errorf("got %v, %v", got, err)
 	}
 }
@@ -55,21 +58,18 @@ func TestPartialResultRecordsFailures(t *testing.T) {
 		return []int{0, 10}[n], nil
 	}
 	var result bytes.Buffer
-	for i, item := range []string{"1", "0", "2"} {
-		line, err := mapLine(t.Context(), jobArgs{Partial: true}, i, f, []byte(item))
-		if err != nil {
-			t.Fatal(err)
-		}
-		result.Write(line)
+	args := jobArgs{First: []int{0}, Partial: true}
+	if err := (adapter[int, int]{f: f}).mapLines(t.Context(), args, 0, strings.NewReader("1\n0\n2\n"), &result, io.Discard); err != nil {
+		t.Fatal(err)
 	}
-	values, failed, err := readValues[int](&result, true)
+	values, failed, err := readValues[int](&result, value.OfMap, true)
 	if err != nil || !slices.Equal(values, []int{10, 0, 0}) || len(failed) != 2 {
 		t.Fatalf("got %v with %d failures, %v", values, len(failed), err)
 	}
 	if failed[0].Index != 1 || failed[0].Text != "zero" || failed[1].Index != 2 || !strings.HasPrefix(failed[1].Text, "panicked: ") {
 		t.Errorf("got the failures %+v and %+v", failed[0], failed[1])
 	}
-	if _, _, err := readValues[int](strings.NewReader("10\n"), true); err == nil {
+	if _, _, err := readValues[int](strings.NewReader("10\n"), value.OfMap, true); err == nil {
 		t.Error("a plain value was accepted as a partial result")
 	}
 }

@@ -23,8 +23,8 @@ import (
 // abandonAfter is how long a function may keep running after its context is done.
 const abandonAfter = 5 * time.Second
 
-// errAbandoned is the error of a task whose function was abandoned.
-var errAbandoned = errors.New("the function kept running after its context was canceled")
+// ErrAbandoned is the error of a task whose function was abandoned.
+var ErrAbandoned = errors.New("the function kept running after its context was canceled")
 
 // Func is a function with the streams of a program.
 type Func = func(ctx context.Context, in io.Reader, out, log io.Writer) error
@@ -54,35 +54,47 @@ func (s *Caller) Abandoned() []string {
 	return slices.Sorted(maps.Keys(s.runs))
 }
 
-// Call calls f and converts a panic into an error. It returns errAbandoned if f is still running
+// Call calls f and converts a panic into an error. It returns ErrAbandoned if f is still running
 // abandonAfter after ctx is done.
 func (s *Caller) Call(ctx context.Context, name string, f Func, in io.Reader, out, log io.Writer) error {
 	var gate gate
+	err := s.Run(ctx, name, abandonAfter, func() error {
+		return CallRecovering(ctx, f, gate.guard(in.Read), gate.guard(out.Write), gate.guard(log.Write))
+	})
+	if errors.Is(err, ErrAbandoned) {
+		gate.close()
+	}
+	return err
+}
+
+// Run runs f in a goroutine and returns its error, or ErrAbandoned if f is still running for grace after ctx is done.
+func (s *Caller) Run(ctx context.Context, name string, grace time.Duration, f func() error) error {
 	done := make(chan error, 1)
 	go func() {
 		err := errors.New("the function exited its goroutine instead of returning")
 		defer func() { done <- err }()
-		err = CallRecovering(ctx, f, gate.guard(in.Read), gate.guard(out.Write), gate.guard(log.Write))
+		err = f()
 	}()
+
 	select {
 	case err := <-done:
 		return err
 	case <-ctx.Done():
 	}
-	timer := time.NewTimer(abandonAfter)
+	timer := time.NewTimer(grace)
 	defer timer.Stop()
 	select {
 	case err := <-done:
 		return err
 	case <-timer.C:
 	}
+
 	s.add(name, 1)
 	go func() {
 		<-done
 		s.add(name, -1)
 	}()
-	gate.close()
-	return errAbandoned
+	return ErrAbandoned
 }
 
 // CallRecovering calls f and converts a panic into an error.
@@ -115,7 +127,7 @@ func (g *gate) guard(do stream.Func) stream.Func {
 		g.mu.RLock()
 		defer g.mu.RUnlock()
 		if g.closed {
-			return 0, errAbandoned
+			return 0, ErrAbandoned
 		}
 		return do(p)
 	}

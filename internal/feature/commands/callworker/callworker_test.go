@@ -78,3 +78,5 @@ func TestCommandWithUnreadMessagesIsKilled(t *testing.T) {
 		t.Errorf("got %+v", ended)
 	}
 }
+
+func (deafObserver) Waits() {}

@@ -1,0 +1,206 @@
+package value
+
+import (
+	"bytes"
+	"fmt"
+	"math"
+	"reflect"
+	"slices"
+	"strings"
+)
+
+// compare returns an error that says where a decoded copy differs from the value. Both are pointers.
+func compare(f Format, value, copied any) error {
+	c := comparer{format: f}
+	if d := c.values(reflect.ValueOf(value).Elem(), reflect.ValueOf(copied).Elem()); d != nil {
+		return d
+	}
+	return nil
+}
+
+// difference is a place at which a copy differs.
+type difference struct {
+	path   []string // innermost first
+	in     reflect.Type
+	advice string
+}
+
+// maxPath bounds the steps that an error shows.
+const maxPath = 12
+
+func (d *difference) Error() string {
+	where := "it"
+	if len(d.path) > 0 {
+		path := slices.Clone(d.path[:min(len(d.path), maxPath)])
+		slices.Reverse(path)
+		where = fmt.Sprintf("its part %s, of type %s,", strings.Join(path, ""), d.in)
+	}
+	return where + " would change" + d.advice
+}
+
+// within adds a step to the path of d.
+func (d *difference) within(step string) *difference {
+	d.path = append(d.path, step)
+	return d
+}
+
+// comparer compares one value with its copy. The values that it gets are addressable, and may be read in full.
+type comparer struct {
+	format Format
+	seen   map[[2]any]bool // the pairs of pointers that are being compared, or were equal
+}
+
+func (c *comparer) values(a, b reflect.Value) *difference {
+	if same, decides := askType(a, b); decides {
+		return differenceUnless(same, a)
+	}
+
+	switch a.Kind() {
+	case reflect.Float32, reflect.Float64:
+		return differenceUnless(a.Float() == b.Float() || math.IsNaN(a.Float()) && math.IsNaN(b.Float()), a)
+	case reflect.Func:
+		return differenceUnless(a.IsNil() == b.IsNil(), a)
+	case reflect.Pointer:
+		return c.pointers(a, b)
+	case reflect.Interface:
+		return c.interfaces(a, b)
+	case reflect.Slice, reflect.Array:
+		return c.lists(a, b)
+	case reflect.Map:
+		return c.maps(a, b)
+	case reflect.Struct:
+		return c.structs(a, b)
+	}
+	return differenceUnless(a.Equal(b), a)
+}
+
+func differenceUnless(same bool, v reflect.Value) *difference {
+	if same {
+		return nil
+	}
+	return &difference{in: v.Type()}
+}
+
+func (c *comparer) pointers(a, b reflect.Value) *difference {
+	if a.IsNil() || b.IsNil() || a.Pointer() == b.Pointer() {
+		return differenceUnless(a.Pointer() == b.Pointer(), a)
+	}
+
+	pair := [2]any{a.Interface(), b.Interface()}
+	if c.seen[pair] {
+		return nil
+	}
+	if c.seen == nil {
+		c.seen = map[[2]any]bool{}
+	}
+	c.seen[pair] = true
+	return c.values(a.Elem(), b.Elem())
+}
+
+func (c *comparer) interfaces(a, b reflect.Value) *difference {
+	if a.IsNil() && b.IsNil() {
+		return nil
+	}
+	if !a.IsNil() && !b.IsNil() && a.Elem().Type() == b.Elem().Type() {
+		return c.values(addressable(a.Elem()), addressable(b.Elem()))
+	}
+	if a.IsNil() {
+		return &difference{in: a.Type()}
+	}
+
+	d := &difference{in: a.Elem().Type(), advice: fmt.Sprintf(", because an interface does not keep the type %s; declare that type", a.Elem().Type())}
+	if !c.format.Loose {
+		return d
+	}
+	back := reflect.New(a.Elem().Type()) // nothing is lost if the copy converts back
+	data, err := c.format.First.encode(b.Interface())
+	if err != nil || c.format.decode(data, back.Interface()) != nil || c.values(addressable(a.Elem()), back.Elem()) != nil {
+		return d
+	}
+	return nil
+}
+
+func (c *comparer) lists(a, b reflect.Value) *difference {
+	if a.Len() != b.Len() {
+		return &difference{in: a.Type()}
+	}
+	if a.Kind() == reflect.Slice && a.Type().Elem() == reflect.TypeFor[byte]() {
+		return differenceUnless(bytes.Equal(a.Bytes(), b.Bytes()), a)
+	}
+	for i := range a.Len() {
+		if d := c.values(a.Index(i), b.Index(i)); d != nil {
+			return d.within(fmt.Sprintf("[%d]", i))
+		}
+	}
+	return nil
+}
+
+func (c *comparer) maps(a, b reflect.Value) *difference {
+	if a.Len() != b.Len() {
+		return &difference{in: a.Type()}
+	}
+	for key, element := range a.Seq2() {
+		other := b.MapIndex(key)
+		if !other.IsValid() {
+			other = c.findLoosely(b, key)
+		}
+		if !other.IsValid() {
+			return &difference{in: a.Type(), advice: ", because one of its keys would"}
+		}
+		if d := c.values(addressable(element), addressable(other)); d != nil {
+			return d.within("[…]") // a key may be a secret
+		}
+	}
+	return nil
+}
+
+// findLoosely looks up a key as it would have arrived, such as a time without its monotonic clock.
+func (c *comparer) findLoosely(m, key reflect.Value) (element reflect.Value) {
+	sent, arrived := addressable(key), reflect.New(key.Type())
+	data, err := c.format.First.encode(sent.Addr().Interface())
+	if err != nil || c.format.decode(data, arrived.Interface()) != nil {
+		return element
+	}
+	if !arrived.Elem().Comparable() || c.values(sent, arrived.Elem()) != nil {
+		return element
+	}
+	return m.MapIndex(arrived.Elem())
+}
+
+func (c *comparer) structs(a, b reflect.Value) *difference {
+	t := a.Type()
+	for i := range t.NumField() {
+		f := t.Field(i)
+		if isLeftOut(f) || !f.IsExported() && isGenerated(t) {
+			continue
+		}
+		d := c.values(readable(a.Field(i)), readable(b.Field(i)))
+		if d == nil {
+			continue
+		}
+		if !f.IsExported() {
+			d.advice = fmt.Sprintf("; export the field %s of %s, tag it `json:\"-\"`, or give that type MarshalJSON and UnmarshalJSON", f.Name, t)
+		}
+		return d.within("." + f.Name)
+	}
+	return nil
+}
+
+// isGenerated reports whether t is a protocol buffer, whose unexported fields are caches that its user cannot tag.
+func isGenerated(t reflect.Type) bool {
+	return reflect.PointerTo(t).Implements(reflect.TypeFor[interface{ ProtoMessage() }]())
+}
+
+// readable lifts the restriction on reading an unexported field.
+func readable(v reflect.Value) reflect.Value {
+	if v.CanInterface() {
+		return v
+	}
+	return reflect.NewAt(v.Type(), v.Addr().UnsafePointer()).Elem()
+}
+
+func addressable(v reflect.Value) reflect.Value {
+	copied := reflect.New(v.Type()).Elem()
+	copied.Set(v)
+	return copied
+}

@@ -1,0 +1,195 @@
+// Package value encodes the Go values that travel between nodes: items, results, messages and shared values.
+//
+// There is one rule: a value is sent only in a form that decodes to an equal value. The forms are JSON and CBOR, both
+// with exported fields and their json tags. A [Format] says which to try first, because released nodes expect JSON
+// from a map and CBOR from a pool. If neither keeps the value, encoding fails with an error that names its type.
+//
+// Equal means deeply equal, including unexported fields, with these exceptions:
+//
+//   - A type that encodes itself and has a method Equal or Cmp, such as time.Time, decides for itself.
+//   - Nil and empty slices and maps are alike, and so are all NaNs.
+//   - A field with the tag json:"-" is left out on purpose.
+//
+// All functions are safe for concurrent use.
+package value
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"math"
+	"reflect"
+
+	"github.com/fxamacker/cbor/v2"
+)
+
+// Notation is JSON or CBOR.
+type Notation uint8
+
+// The notations.
+const (
+	JSON Notation = iota
+	CBOR
+)
+
+func (n Notation) other() Notation { return 1 - n }
+
+// Format is the way in which an API encodes its values.
+type Format struct {
+	First Notation
+	// Loose keeps two habits of the released APIs. In the first notation, the content of an interface may arrive as
+	// that notation's generic types, such as a float64 for an int, if nothing is lost. And a receiver ignores fields
+	// that its type lacks.
+	Loose bool
+}
+
+// The formats of the APIs.
+var (
+	Exact  = Format{First: JSON}              // package call
+	OfMap  = Format{First: JSON, Loose: true} // node.Map
+	OfPool = Format{First: CBOR, Loose: true} // package pool
+)
+
+// otherMark precedes a value that is not in its format's first notation. It is neither JSON nor CBOR, so an earlier
+// release fails on such a value.
+const otherMark = 0xff
+
+// Marshal encodes v.
+func Marshal[T any](f Format, v T) ([]byte, error) {
+	data, n, err := Choose(f, v)
+	if err != nil || n == f.First {
+		return data, err
+	}
+	return append([]byte{otherMark}, data...), nil
+}
+
+// Unmarshal decodes the result of Marshal.
+func Unmarshal[T any](f Format, data []byte) (T, error) {
+	if len(data) > 0 && data[0] == otherMark {
+		return Decode[T](Format{First: f.First.other(), Loose: f.Loose}, data[1:])
+	}
+	return Decode[T](f, data)
+}
+
+// Choose is like Marshal, but leaves it to the caller to tell the receiver the notation.
+func Choose[T any](f Format, v T) ([]byte, Notation, error) {
+	data, err := Encode(f, v)
+	if err == nil {
+		return data, f.First, nil
+	}
+	if data, otherErr := Encode(Format{First: f.First.other()}, v); otherErr == nil {
+		return data, f.First.other(), nil
+	}
+	return nil, f.First, err
+}
+
+// Encode encodes v in the format's first notation only.
+func Encode[T any](f Format, v T) (data []byte, err error) {
+	t := reflect.TypeFor[T]()
+	defer func() {
+		if p := recover(); p != nil {
+			err = fmt.Errorf("one of its methods panicked: %v", p)
+		}
+		if err != nil {
+			data, err = nil, fmt.Errorf("a value of type %s cannot be sent unchanged: %w", t, err)
+		}
+	}()
+
+	plain := isPlain(t)
+	if !plain && f.First == CBOR && isTooDeep(reflect.ValueOf(&v), 0) { // that encoder would follow a cycle for ever
+		return nil, errors.New("it contains itself, or is nested too deeply")
+	}
+	if data, err = f.First.encode(&v); err != nil {
+		return nil, err
+	}
+	if plain && (f.First == CBOR || !MayHaveReplacedBytes(data)) {
+		return data, nil
+	}
+
+	var copied T
+	if err := f.decode(data, &copied); err != nil {
+		return nil, err
+	}
+	return data, compare(f, &v, &copied)
+}
+
+// Decode decodes a value in the format's first notation.
+func Decode[T any](f Format, data []byte) (v T, err error) {
+	if err := f.decode(data, &v); err != nil {
+		var none T
+		return none, fmt.Errorf("not a value of type %s: %w", reflect.TypeFor[T](), err)
+	}
+	return v, nil
+}
+
+// MayHaveReplacedBytes reports whether encoding/json may have replaced invalid UTF-8 in its output.
+func MayHaveReplacedBytes(text []byte) bool { return bytes.Contains(text, []byte(`\ufffd`)) }
+
+func (n Notation) encode(v any) ([]byte, error) {
+	if n == JSON {
+		return json.Marshal(v)
+	}
+	return modes.encode.Marshal(v)
+}
+
+func (f Format) decode(data []byte, v any) (err error) {
+	defer func() {
+		if p := recover(); p != nil {
+			err = fmt.Errorf("one of its methods panicked: %v", p)
+		}
+	}()
+
+	switch {
+	case f.First == CBOR && f.Loose:
+		return modes.loose.Unmarshal(data, v)
+	case f.First == CBOR:
+		return modes.strict.Unmarshal(data, v)
+	case f.Loose:
+		return json.Unmarshal(data, v)
+	}
+	d := json.NewDecoder(bytes.NewReader(data))
+	d.DisallowUnknownFields()
+	if err := d.Decode(v); err != nil {
+		return err
+	}
+	if len(bytes.TrimSpace(data[d.InputOffset():])) > 0 {
+		return errors.New("further data follows it")
+	}
+	return nil
+}
+
+// maxDepth bounds the nesting of a value in CBOR.
+const maxDepth = 1000
+
+// modes holds matching CBOR modes.
+var modes = func() (out struct {
+	encode        cbor.EncMode
+	loose, strict cbor.DecMode
+}) {
+	var errs [3]error
+	out.encode, errs[0] = cbor.EncOptions{Time: cbor.TimeRFC3339Nano, TimeTag: cbor.EncTagRequired, TextMarshaler: cbor.TextMarshalerTextString}.EncMode()
+	options := cbor.DecOptions{
+		UTF8: cbor.UTF8DecodeInvalid, MaxArrayElements: math.MaxInt32, MaxMapPairs: math.MaxInt32, MaxNestedLevels: maxDepth,
+		TextUnmarshaler: cbor.TextUnmarshalerTextString,
+	}
+	out.loose, errs[1] = options.DecMode()
+	options.ExtraReturnErrors = cbor.ExtraDecErrorUnknownField
+	out.strict, errs[2] = options.DecMode()
+	if err := errors.Join(errs[:]...); err != nil {
+		panic(err) // the options are constants
+	}
+	return out
+}()
+
+// Raw holds a part of a value without decoding it.
+type Raw []byte
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (r *Raw) UnmarshalJSON(data []byte) error {
+	*r = bytes.Clone(data)
+	return nil
+}
+
+// UnmarshalCBOR implements cbor.Unmarshaler.
+func (r *Raw) UnmarshalCBOR(data []byte) error { return r.UnmarshalJSON(data) }

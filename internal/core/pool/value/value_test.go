@@ -1,0 +1,101 @@
+package value
+
+import (
+	"bytes"
+	"encoding/json"
+	"strings"
+	"testing"
+	"time"
+)
+
+type ring struct{ Next *ring }
+
+type cached struct {
+	ID    int
+	Cache string `json:"-"`
+}
+
+// byID has a method Equal that must not excuse the loss of a field.
+type byID struct {
+	ID     int
+	secret int
+}
+
+func (a byID) Equal(b byID) bool { return a.ID == b.ID }
+
+type twins struct {
+	inner
+	other
+}
+
+type (
+	inner struct{ Name string }
+	other struct{ Name string }
+)
+
+type panicky struct{}
+
+func (panicky) MarshalJSON() ([]byte, error) { panic("no") }
+func (panicky) MarshalCBOR() ([]byte, error) { panic("no") }
+
+func errOf[T any](f Format, v T) error {
+	_, err := Marshal(f, v)
+	return err
+}
+
+func TestRefusals(t *testing.T) {
+	cycle := &ring{}
+	cycle.Next = cycle
+	selfMap := map[string]any{}
+	selfMap["self"] = selfMap
+	var nilSlice []int
+
+	for _, f := range []Format{Exact, OfMap, OfPool} {
+		for want, err := range map[string]error{
+			"*value.ring":             errOf(f, cycle),
+			"map[string]interface {}": errOf(f, selfMap),
+			"its part [1].secret":     errOf(f, []byID{{1, 0}, {1, 2}}),
+			"value.twins":             errOf(f, twins{inner{"a"}, other{"b"}}),
+			"panicked":                errOf(f, panicky{}),
+			"*[]int":                  errOf(f, &nilSlice),
+			"func()":                  errOf(f, func() {}),
+			"the type int64":          errOf[any](Format{First: JSON, Loose: f.Loose}, int64(1<<60+1)),
+		} {
+			if err == nil || !strings.Contains(err.Error(), want) {
+				t.Errorf("%+v: got %v, want an error with %q", f, err, want)
+			}
+		}
+	}
+	if err := errOf[any](Exact, 7); err == nil {
+		t.Error("an int in an interface may become a float64 in the exact format")
+	}
+}
+
+// TestReleasedEncodings checks that what earlier releases encode correctly keeps its bytes.
+func TestReleasedEncodings(t *testing.T) {
+	now := time.Now()
+	for _, v := range []any{
+		7, "text", []byte{0xff}, now, &cached{ID: 1, Cache: "c"}, []int{}, inner{"a"},
+		map[string]any{"count": 3, "at": now, "inner": inner{"a"}, "list": []int{1}}, map[time.Time]int{now.UTC(): 1},
+	} {
+		wantJSON, _ := json.Marshal(v)
+		if got, err := Marshal(OfMap, v); err != nil || !bytes.Equal(got, wantJSON) {
+			t.Errorf("a map sends %#v as %q, %v", v, got, err)
+		}
+		if _, notation, err := Choose(OfPool, v); err != nil || notation != CBOR {
+			t.Errorf("a pool does not send %#v as CBOR: %v", v, err)
+		}
+	}
+}
+
+func TestUnknownFields(t *testing.T) {
+	for _, first := range []Notation{JSON, CBOR} {
+		data, _ := Marshal(Format{First: first}, byID{ID: 1})
+		if _, err := Unmarshal[inner](Format{First: first}, data); err == nil || !strings.Contains(err.Error(), "value.inner") {
+			t.Errorf("a field was dropped: %v", err)
+		}
+		if _, err := Unmarshal[inner](Format{First: first, Loose: true}, data); err != nil {
+			t.Error(err)
+		}
+	}
+}
