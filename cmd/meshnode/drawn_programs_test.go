@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"regexp"
@@ -20,6 +21,7 @@ import (
 	"github.com/meshnode/meshnode/internal/testkit/drawn/program"
 	"github.com/meshnode/meshnode/internal/testkit/drawn/story"
 	"github.com/meshnode/meshnode/node"
+	"github.com/meshnode/meshnode/node/call"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -66,16 +68,16 @@ func (s *simulatedPrograms) runShell(ctx context.Context, i int, text string, st
 		value, _ := shellcmd.LookupEnv(process.Env, name)
 		return value
 	}
-	call := scriptCall.FindStringSubmatch(text)
+	words := scriptCall.FindStringSubmatch(text)
 	dir := program.Dir(process.Dir)
-	script, err := program.ParseShell(dir.Read(call[1]))
+	script, err := program.ParseShell(dir.Read(words[1]))
 	if err != nil {
 		fmt.Fprintln(process.Stderr, err)
 		return 127
 	}
 
 	p := program.Process{
-		Files: tickingDir{dir}, Index: cmp.Or(getenv(program.IndexVariable), call[2], "0"),
+		Files: tickingDir{dir}, Index: cmp.Or(getenv(program.IndexVariable), words[2], "0"),
 		Getenv: getenv, Stdout: stdout, Stderr: process.Stderr,
 	}
 	return s.run(ctx, i, getenv("MESHNODE_JOB"), script, p, process.HasPort)
@@ -95,11 +97,18 @@ type scriptItem struct {
 	Job    string
 	Index  json.Number
 	Script program.Script
+	Nested string // see story.Nested
 }
+
+// scriptCalls makes calls of scriptFunc, which each node defines for itself.
+var scriptCalls = call.Define[scriptItem, json.Number](scriptFunc, nil)
 
 // funcs returns the Go functions of node i.
 func (s *simulatedPrograms) funcs(i int) map[string]node.Func {
-	return map[string]node.Func{scriptFunc: node.MapFunc(func(ctx context.Context, item scriptItem) (json.Number, error) {
+	return call.Funcs(call.Define(scriptFunc, func(ctx context.Context, item scriptItem) (json.Number, error) {
+		if item.Nested != "" {
+			return delegate(ctx, item)
+		}
 		p := program.Process{
 			Files: program.Tree{}, Index: string(item.Index), Stdout: io.Discard, Stderr: io.Discard,
 			Getenv: func(string) string { return "" },
@@ -108,7 +117,34 @@ func (s *simulatedPrograms) funcs(i int) map[string]node.Func {
 			return "", cmp.Or(ctx.Err(), fmt.Errorf("the script has the status %d", status))
 		}
 		return item.Index, nil
-	})}
+	}))
+}
+
+// delegate leaves an item to a subtask. It outlasts the errors that are not the subtask's own.
+func delegate(ctx context.Context, item scriptItem) (json.Number, error) {
+	for {
+		index, err := runSubtask(ctx, item)
+		if err == nil || errors.As(err, new(*call.Error)) || !lifetime.Sleep(ctx, time.Second) {
+			return index, err
+		}
+	}
+}
+
+func runSubtask(ctx context.Context, item scriptItem) (json.Number, error) {
+	child := item
+	child.Nested = ""
+	if item.Nested == "job" {
+		job, err := scriptCalls.Submit(ctx, call.Node(ctx), child, call.Tries(1))
+		if err != nil {
+			return "", err
+		}
+		return job.Wait(ctx)
+	}
+	values, err := scriptCalls.Map(ctx, call.Node(ctx), []scriptItem{child}, call.Tries(1))
+	if err != nil {
+		return "", err
+	}
+	return values[0], nil
 }
 
 // run runs a script of a job on node i.
@@ -155,7 +191,7 @@ func (s *simulatedPrograms) isInOutage(job string) bool {
 
 func itemsOf(j *model.Job) (items []scriptItem) {
 	for _, index := range j.Indexes() {
-		items = append(items, scriptItem{j.Name(), json.Number(index), j.Script})
+		items = append(items, scriptItem{j.Name(), json.Number(index), j.Script, j.Op.Value(story.Nested)})
 	}
 	return items
 }
@@ -169,6 +205,10 @@ func (s *simulation) Map(ctx context.Context, j *model.Job) (indexes []string, e
 }
 
 func (s *simulation) Call(ctx context.Context, j *model.Job) (id string, err error) {
+	if j.Op.Has(story.Durable) {
+		return s.callDurably(ctx, j)
+	}
+
 	var lines strings.Builder
 	for _, item := range itemsOf(j) {
 		if err := json.NewEncoder(&lines).Encode(item); err != nil {
@@ -187,6 +227,22 @@ func (s *simulation) Call(ctx context.Context, j *model.Job) (id string, err err
 	spec.Split = int64(lines.Len() / len(j.Indexes())) // the lines are equally long
 	job, err := n.Submit(ctx, spec, nil)
 	return job.String(), err
+}
+
+func (s *simulation) callDurably(ctx context.Context, j *model.Job) (id string, err error) {
+	spec := s.callSpec(j)
+	options := []call.Option{call.Tries(cmp.Or(spec.Policy.Tries, 2)), call.Priority(spec.Policy.Priority), call.Require(spec.Require)}
+	switch j.Op.Value(story.Durable) {
+	case "keyed":
+		options = append(options, call.Key(j.Name()))
+	case "delayed":
+		options = append(options, call.After(story.Delay))
+	}
+	job, err := scriptCalls.Submit(ctx, s.node(j.Owner.Name()), itemsOf(j)[0], options...)
+	if err != nil {
+		return "", err
+	}
+	return job.ID, nil
 }
 
 // callSpec returns the job of a Go function, without its input.

@@ -81,6 +81,8 @@ func (j *Job) Indexes() (indexes []string) {
 
 func (j *Job) isRetry() bool { return j.Op.Has(story.Retry) }
 
+func (j *Job) isDelayed() bool { return j.Op.Value(story.Durable) == "delayed" }
+
 func (j *Job) tries() int { return j.Op.Number(story.Tries, 1) }
 
 // ranks returns the number of nodes on which each task runs.

@@ -78,6 +78,9 @@ func (q queue) checkPlaces(j *Job) []Failure {
 		if !j.fits(q.Node(r.Node)) {
 			return q.fail(WrongResult, j, "it has run on %s, which does not meet its requirements", r.Node)
 		}
+		if j.isDelayed() && r.Began.Before(j.Submitted.Add(story.Delay)) {
+			return q.fail(WrongOrder, j, "it has run before its time")
+		}
 		isLate := !j.Canceled.IsZero() && r.Began.After(j.Canceled.Add(decisionTime))
 		if isLate && q.IsCalm(j.Canceled, r.Began) {
 			return q.fail(TooManyRuns, j, "a run began %s after its cancellation", r.Began.Sub(j.Canceled))
@@ -136,7 +139,7 @@ func (q queue) checkCount(j *Job) []Failure {
 // isPlain reports whether a job has only waited for room, in a calm mesh, and has then started.
 func (q queue) isPlain(j *Job) bool {
 	start, hasStarted := q.starts[j]
-	needsOnlyRoom := j.After == nil && j.ranks() == 1
+	needsOnlyRoom := j.After == nil && j.ranks() == 1 && !j.isDelayed() && !j.Op.Has(story.Nested)
 	return hasStarted && needsOnlyRoom && q.IsCalm(j.Submitted, start)
 }
 

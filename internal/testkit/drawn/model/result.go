@@ -136,6 +136,9 @@ func (c *comparison) isExcusedFailure() bool {
 	broken := filter(c.faultsIn(j.Submitted, c.now), func(f *fault) bool { return f.verb == story.Break && j.fits(f.node) })
 	healthy := filter(c.workers(j), func(n *Node) bool { return n.IsNear(j.Owner) && !c.Suffered(n, j.Submitted, c.now) })
 	canAvoid := j.tries() > len(broken) && len(healthy) > 0 && j.ranks() == 1
+	if j.Op.Has(story.Nested) { // a new subtask does not know where the last one has failed
+		canAvoid = false
+	}
 	return len(broken) > 0 && (!canAvoid || j.mayFailAnywhere())
 }
 

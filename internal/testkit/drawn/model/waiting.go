@@ -124,6 +124,12 @@ func (q queue) checkMessages(samples []Sample) []Failure {
 		}
 
 		running := filter(q.runs, func(r Run) bool { return r.overlaps(settled, to) })
+		isParent := func(j *Job) bool { // it runs meanwhile, and asks for its subtask
+			return j.Op.Has(story.Nested) && (slices.Contains(waiting, j) || len(RunsOf(j, running)) > 0)
+		}
+		if slices.ContainsFunc(q.Jobs, isParent) {
+			continue
+		}
 		limit := len(q.Nodes)*(messagesPerNode+messagesPerWaitingJob*len(waiting)) + messagesPerRun*len(running)
 		rate := float64(samples[i].Sent-samples[i-1].Sent) / to.Sub(from).Seconds()
 		if rate <= float64(limit) {

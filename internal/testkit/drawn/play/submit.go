@@ -155,6 +155,11 @@ func (p *player) call(j *model.Job) bool {
 		p.logf("  %v", err)
 		return p.accept(j, Reply{Stderr: err.Error(), Status: 1})
 	}
+	if j.Op.Value(story.Durable) == "keyed" && p.mesh.IsCalm(j.Submitted, time.Now()) {
+		if again, err := p.simulation.Call(ctx, j); again != id {
+			p.failJob(model.WrongResult, j, "its key has also made the job %q: %v", again, err)
+		}
+	}
 	return p.accept(j, Reply{Stdout: id})
 }
 

@@ -62,12 +62,12 @@ var topics = [][]Word{
 		stepWords(program.Read, program.Write, program.Append, program.Checkpoint, program.Sleep),
 	),
 	// When does a task run?
-	slices.Concat([]Word{Call, Copies, Priority}, stepWords(program.Sleep)),
+	slices.Concat([]Word{Call, Copies, Priority, Durable}, stepWords(program.Sleep)),
 	// What does a task's failure mean?
-	slices.Concat([]Word{Call, Array, Tries, Break}, stepWords(program.Sleep, program.Flaky)),
+	slices.Concat([]Word{Call, Array, Tries, Break, Durable, Nested}, stepWords(program.Sleep, program.Flaky)),
 	// What happens while members come and go?
 	slices.Concat(
-		[]Word{Guest, Laptop, Far, Lite, Service, ProjectAll, On, Watch, Stop, Kill, Cut, Join, Drain},
+		[]Word{Guest, Laptop, Far, Lite, Service, Call, Durable, Nested, ProjectAll, On, Watch, Stop, Kill, Cut, Join, Drain},
 		stepWords(program.Print, program.Sleep),
 	),
 }

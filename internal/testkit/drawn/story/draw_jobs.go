@@ -42,8 +42,12 @@ func (g *generator) addJob(op, first Op) {
 }
 
 func (g *generator) drawOptions(op Op) Op {
-	for _, i := range g.rand.Perm(len(jobOptions)) {
-		option := jobOptions[i]
+	options := jobOptions
+	if op.Verb == Call || op.Verb == Map {
+		options = slices.Concat(options, funcOptions)
+	}
+	for _, i := range g.rand.Perm(len(options)) {
+		option := options[i]
 		share := optionShare
 		if slices.Contains(g.topic, option) {
 			share = topicOptionShare
@@ -81,6 +85,10 @@ func (g *generator) drawValue(option Word, job Op) (value string, fits bool) {
 			return "25", true
 		}
 		return pick(g, []string{"2", "3"}), true
+	case Durable:
+		return pick(g, []string{"plain", "keyed", "keyed", "delayed"}), true
+	case Nested:
+		return pick(g, []string{"map", "job"}), true
 	case Copies:
 		return pick(g, []string{"8", "14"}), true
 	case After:

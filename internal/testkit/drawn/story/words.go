@@ -2,6 +2,7 @@ package story
 
 import (
 	"slices"
+	"time"
 
 	"github.com/meshnode/meshnode/internal/testkit/drawn/program"
 )
@@ -61,10 +62,18 @@ const (
 	JSON          Word = "json"
 	Copies        Word = "copies" // =N: that many equal jobs, one after the other
 
+	// Durable makes a call with package call. Its value is "plain", "keyed", or "delayed" by Delay.
+	Durable Word = "durable"
+	// Nested makes a Go function leave its script to a subtask, and wait for it. Its value is "map" or "job".
+	Nested Word = "nested"
+
 	Fixed   Word = "fixed"   // a retry gets the script without its failures
 	Replace Word = "replace" // =FILE: the user edits it, and a retry gets it
 	Resume  Word = "resume"
 )
+
+// Delay is that of a delayed call.
+const Delay = 8 * time.Second
 
 // What users do between jobs. The target is a file of their project, a job, a name or a duration.
 const (
@@ -120,6 +129,7 @@ var (
 	jobKinds     = []Word{Script, Service, Schedule, Each, Call, Map, Crowd}
 	sequels      = []Word{Again, Retry, Update}
 	retryOptions = []Word{Fixed, Replace, Resume}
+	funcOptions  = []Word{Durable, Nested}
 	actions      = []Word{Edit, Delete, Rename, Export, Fetch, Watch, Cancel, Discard, Put, Set, Collect, Expire}
 	faults       = []Word{Kill, Stop, Freeze, Cut, Suspend, Break, Pause, Join, Drain, Lose}
 
@@ -138,6 +148,7 @@ var lacks = map[Driver][]Word{
 	InMesh: {Sandbox, Release},
 	InProject: {
 		Far, GPUs, Quota, Lite, Service, Schedule, Call, Map, Update, GPU, Ranks, Copies, Word(program.Flaky),
+		Durable, Nested,
 		Put, Set, Expire, Cut, Suspend, Break, Join, Drain, Lose,
 	},
 }
@@ -158,15 +169,18 @@ var takes = map[Word][]Word{
 		stepWords(program.Read, program.Write, program.Append, program.Remove, program.Print, program.Sleep, program.Exit),
 	),
 	Call: slices.Concat(
-		[]Word{Array, Tries, Priority, Cores, GPU, On, Copies},
+		[]Word{Array, Tries, Priority, Cores, GPU, On, Copies, Durable, Nested},
 		stepWords(program.Sleep, program.Exit, program.Flaky),
 	),
-	Map:   slices.Concat([]Word{Array}, stepWords(program.Sleep)),
+	Map:   slices.Concat([]Word{Array, Nested}, stepWords(program.Sleep)),
 	Crowd: stepWords(program.Sleep),
 }
 
 // exclusive lists the options that no operation has together, although the product has no conflict between them.
-var exclusive = [][2]Word{{Project, ProjectAll}, {Copies, Wait}, {Copies, Array}, {Copies, AtOnce}, {Copies, Ranks}}
+var exclusive = [][2]Word{
+	{Project, ProjectAll}, {Copies, Wait}, {Copies, Array}, {Copies, AtOnce}, {Copies, Ranks},
+	{Durable, Array}, {Nested, Cores}, {Nested, GPU}, {Nested, On},
+}
 
 // conflicts lists the words that the manual says cannot be combined.
 var conflicts = [][2]Word{
@@ -188,7 +202,7 @@ func hasBoth(words []Word, pairs [][2]Word) bool {
 
 // Features returns the features of a driver.
 func (d Driver) Features() []Word {
-	all := slices.Concat(nodeOptions, jobKinds, sequels, jobOptions, retryOptions, steps, actions, faults)
+	all := slices.Concat(nodeOptions, jobKinds, sequels, jobOptions, funcOptions, retryOptions, steps, actions, faults)
 	return slices.DeleteFunc(all, func(w Word) bool { return slices.Contains(lacks[d], w) })
 }
 
