@@ -14,7 +14,8 @@
 //
 // Start returns when the node is ready. [New] and [Node.Run] do the same in two steps, and then [Node.Ready] says when.
 // A program whose node should run WebAssembly or commands must call [ServeChild] at the start of main. If it needs
-// neither, package lite is a smaller node. Packages pool, dataset and script offer richer models.
+// neither, package lite is a smaller node. Package call makes typed and durable calls, and pool, dataset and
+// script offer other models.
 //
 // Most types here are aliases, and the comment of each links to the type that has its fields. On the
 // command line, "go doc meshnode/api.JobSpec" shows those of [JobSpec].

@@ -26,7 +26,7 @@ func MapFunc[In, Out any](f func(ctx context.Context, in In) (Out, error)) Func 
 
 // Map calls a registered function with each item, on all nodes that have it, and returns the values in
 // the order of the items. The function must be made by MapFunc from the same types. Canceling ctx
-// cancels the calls.
+// cancels the calls. A failing item is called three times. Values arrive unchanged or fail, as in package call.
 //
 // Map fails with ErrNoCapableNode, and with ErrJobFailed if the function fails. In that case the error
 // is an *ItemError if the item is known.

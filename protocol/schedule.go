@@ -18,7 +18,7 @@ const LabelSchedules = "meshnode/schedules"
 // Schedule gives a job's tasks their earliest start times. If it repeats, task i of the first stage is
 // its run i, and all runs read the first split. Nodes know only instants, and never a time zone.
 type Schedule struct {
-	Begin time.Time `cbor:"1,keyasint,omitzero" json:"begin,omitzero"` // of all scripts, or of the first run
+	Begin time.Time `cbor:"1,keyasint,omitzero" json:"begin,omitzero"` // of all tasks, or of the first run
 	// Cron says how the user wrote the times. No node parses it. It is empty unless the schedule repeats.
 	Cron string `cbor:"2,keyasint,omitempty" json:"cron,omitempty"`
 	// Gaps holds the seconds from each run to the next, as varints that are compressed with DEFLATE.

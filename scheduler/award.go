@@ -7,6 +7,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/scheduler/internal/member"
 	"github.com/meshnode/meshnode/scheduler/internal/timing"
 )
 
@@ -118,4 +119,82 @@ func (a *auction) award(now time.Time, id uint64) []Effect {
 		out = append(out, Send{To: h.id, Message: award})
 	}
 	return out
+}
+
+// bidders returns the nodes that bid for at least one task of an offer.
+func (sel *selector) bidders(o *offer) []*bidder {
+	var out []*bidder
+	for _, who := range o.asked {
+		b := o.bids[who]
+		if b == nil || b.Tasks == 0 {
+			continue
+		}
+		missing := float64(b.Missing)
+		if in := sel.router.split(o.keys[0]); sel.plan.Manifest.Stages[o.keys[0].Stage].IsSource() && len(in.Holders) > 0 && !slices.Contains(in.Holders, who) {
+			missing += float64(in.Bytes)
+		}
+		link, _ := member.Find(sel.cluster.live, who)
+		h := &bidder{id: who, node: link, bid: b, start: b.Start + travelTime(missing, rateOf(&link)), room: b.Tasks}
+		if sel.plan.Manifest.Policy.Strategy == protocol.ByLocality {
+			h.score = missing * float64(time.Hour) // bytes first, then time
+		}
+		out = append(out, h)
+	}
+	return out
+}
+
+// choose picks the bidder for the next task according to the job's strategy, or nil if none has
+// room. While the estimate is a guess, the load strategy fills free slots first: a stage with one
+// task per slot takes twice as long if any slot gets two.
+func (sel *selector) choose(bidders []*bidder, estimate time.Duration, guess bool) *bidder {
+	free := func(h *bidder) bool { return h.room > 0 && h.bid.Start == 0 && h.bid.Free.Cores > len(h.ends) }
+	freeOnly := guess && sel.plan.Manifest.Policy.WithDefaults().Strategy == protocol.ByLoad && slices.ContainsFunc(bidders, free)
+	spared := sel.spared(bidders, free)
+	var best *bidder
+	var least float64
+	for _, h := range bidders {
+		wouldQueue := freeOnly && !free(h)
+		if h.room == 0 || wouldQueue || spared[h.id] {
+			continue
+		}
+		var score float64
+		switch sel.plan.Manifest.Policy.Strategy {
+		case protocol.AtRandom:
+			score = sel.rng.Float64()
+		case protocol.ByResource:
+			score = -float64(h.bid.Free.Cores-len(h.ends)) - float64(h.bid.Free.Memory)/(1<<50)
+		default:
+			finish := float64(h.start+estimate) * sel.pace.of(h.id)
+			score = h.score + finish*(1+0.15*sel.rng.Float64())
+		}
+		if best == nil || score < least {
+			best, least = h, score
+		}
+	}
+	return best
+}
+
+// spared returns the bidders that may be closed at any time, and need not run the next task because others are
+// free. Those are portable nodes for a script. For other detached commands it is the submitter, which is often a
+// laptop. Some free bidder is always left.
+func (sel *selector) spared(bidders []*bidder, free func(*bidder) bool) map[peer.ID]bool {
+	m := sel.plan.Manifest
+	if detachedCommands := !m.Early && (m.RunsCommands() || m.Items > 0); !detachedCommands && !sel.plan.traits.Scripts {
+		return nil
+	}
+	var withRoom []Node
+	for _, h := range bidders {
+		if free(h) {
+			withRoom = append(withRoom, h.node)
+		}
+	}
+
+	spared := map[peer.ID]bool{}
+	for _, h := range bidders {
+		spared[h.id] = sel.plan.prefersStationary(h.node, withRoom)
+	}
+	if slices.ContainsFunc(withRoom, func(n Node) bool { return n.ID != m.Submitter && !spared[n.ID] }) {
+		spared[m.Submitter] = true
+	}
+	return spared
 }

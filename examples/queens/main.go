@@ -23,15 +23,14 @@ type Board struct {
 	Columns []int
 }
 
-var queens *call.Func[Board, int]
-
-func init() { queens = call.Define("queens@1", solve) } // in init, because solve refers to queens
+// queens is a function, because a variable could not refer to itself through solve.
+func queens() *call.Func[Board, int] { return call.Define("queens@1", solve) }
 
 func solve(ctx context.Context, b Board) (total int, err error) {
 	if len(b.Columns) >= min(sharedRows, b.Size) {
 		return b.count(ctx), ctx.Err()
 	}
-	counts, err := queens.Map(ctx, call.Node(ctx), b.next()) // others use this slot meanwhile
+	counts, err := queens().Map(ctx, call.Node(ctx), b.next()) // others use this slot meanwhile
 	for _, count := range counts {
 		total += count
 	}
@@ -78,8 +77,8 @@ func main() {
 	flag.Parse()
 
 	ctx := context.Background()
-	err := nodes.Run(ctx, 3, *token, call.Funcs(queens), func(n *node.Node) error {
-		job, err := queens.Submit(ctx, n, Board{Size: max(0, *size)})
+	err := nodes.Run(ctx, 3, *token, call.Funcs(queens()), func(n *node.Node) error {
+		job, err := queens().Submit(ctx, n, Board{Size: max(0, *size)})
 		if err != nil {
 			return err
 		}

@@ -12,20 +12,20 @@ import (
 
 func TestSearchSpreadsAndOutlivesNode(t *testing.T) {
 	var used sync.Map
-	slowly := call.Define(queens.Name(), func(ctx context.Context, b Board) (int, error) {
+	slowly := call.Define(queens().Name(), func(ctx context.Context, b Board) (int, error) {
 		used.Store(call.Node(ctx).ID(), true)
 		time.Sleep(100 * time.Millisecond) // computing takes no virtual time
 		return solve(ctx, b)
 	})
 	testnet.Simulate(t, testnet.Config{Nodes: 4, Funcs: call.Funcs(slowly)}, func(t *testing.T, net *testnet.Net) {
-		job, err := queens.Submit(t.Context(), net.Node(0), Board{Size: 8})
+		job, err := queens().Submit(t.Context(), net.Node(0), Board{Size: 8})
 		if err != nil {
 			t.Fatal(err)
 		}
 		time.Sleep(time.Second)
 		net.Kill(0)
 
-		if total, err := queens.Job(net.Node(1), job.ID).Wait(t.Context()); total != 92 || err != nil {
+		if total, err := queens().Job(net.Node(1), job.ID).Wait(t.Context()); total != 92 || err != nil {
 			t.Errorf("got %d solutions, %v", total, err)
 		}
 		for i := range net.Len() {

@@ -7,7 +7,6 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/cause"
-	"github.com/meshnode/meshnode/internal/base/lifetime"
 	"github.com/meshnode/meshnode/internal/core"
 	"github.com/meshnode/meshnode/internal/core/pool/mapfunc"
 	"github.com/meshnode/meshnode/internal/core/pool/value"
@@ -19,9 +18,8 @@ import (
 type Job[Out any] struct {
 	ID string // store it to find the job again with Func.Job
 
-	host       Host
-	name       string
-	parentDone <-chan struct{} // of the function that alone knows the job, if one does
+	host Host
+	name string
 }
 
 // Job returns the job with an ID, which any node may have submitted with any version of the function. The job's methods
@@ -39,7 +37,7 @@ type found struct {
 }
 
 // find reads the job's manifest. During an outage, it waits only if told to.
-func (j *Job[Out]) find(ctx context.Context, outlast bool) (f found, err error) {
+func (j *Job[Out]) find(ctx context.Context, wait bool) (f found, err error) {
 	if j.host == nil {
 		return f, errNoHost
 	}
@@ -47,7 +45,7 @@ func (j *Job[Out]) find(ctx context.Context, outlast bool) (f found, err error) 
 	if f.id, err = protocol.ParseCID(j.ID); err != nil {
 		return f, fmt.Errorf("%w: %.100q is not the ID of a job", api.ErrInput, j.ID)
 	}
-	if f.manifest, err = f.core.Jobs.Manifest(ctx, f.id, outlast); err != nil {
+	if f.manifest, err = f.core.Jobs.Manifest(ctx, f.id, wait); err != nil {
 		return f, err
 	}
 
@@ -65,11 +63,9 @@ func (j *Job[Out]) find(ctx context.Context, outlast bool) (f found, err error) 
 // job. If the function has failed for the last time, the error is an *Error. Wait also fails with ErrCanceled, and with
 // api.ErrJobFailed if the job has expired or keeps crashing its nodes.
 //
-// Inside a function, Wait lends the slot. If that function has submitted the job without a Key and is canceled while it
-// waits, the job is canceled too.
+// Inside a function, Wait lends the slot.
 func (j *Job[Out]) Wait(ctx context.Context) (none Out, _ error) {
 	defer scope.Lend(ctx)()
-	defer j.cancelWithParent(ctx)
 	f, err := j.find(ctx, true)
 	if err != nil {
 		return none, err
@@ -94,14 +90,6 @@ func (j *Job[Out]) Wait(ctx context.Context) (none Out, _ error) {
 		return none, fmt.Errorf("the result of %s is %w; wait for it with the version that made it", st.Name, err)
 	}
 	return out, nil
-}
-
-// cancelWithParent cancels a job if the function that alone knows it has been canceled.
-func (j *Job[Out]) cancelWithParent(ctx context.Context) {
-	id, err := protocol.ParseCID(j.ID)
-	if err == nil && ctx.Err() != nil && lifetime.IsClosed(j.parentDone) {
-		core.Of(j.host).Maps.Abandon(ctx, id)
-	}
 }
 
 // Cancel ends the job without a value, and cancels the context of its function. It fails with api.ErrEnded if the job has

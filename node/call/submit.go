@@ -22,6 +22,8 @@ const maxInline = 16 << 10
 // their disks. The job then needs neither this program nor this node. It waits up to seven days for a node that has the
 // function, and is kept for seven more.
 //
+// If a function submits a job without a Key and is then canceled before it returns, the job is canceled too.
+//
 // Submit takes the options Tries, Priority, Key, After, Timeout and Require. It fails with api.ErrInput, and with
 // api.ErrNoCapableNode if no member has the function. After any other error the job may exist; with a Key, it is safe to
 // submit it again.
@@ -54,16 +56,15 @@ type request struct {
 }
 
 func submit[Out any](ctx context.Context, n Host, r request) (*Job[Out], error) {
-	id, err := r.submit(ctx, core.Of(n))
-	job := &Job[Out]{ID: id.String(), host: n, name: r.name}
-	if r.call.Key == "" {
-		job.parentDone = scope.Of(ctx).Done
+	c := core.Of(n)
+	id, err := r.submit(ctx, c)
+	if id.Defined() && r.call.Key == "" { // the parent's next run could not find it; after an error, it may have started
+		scope.IfCanceled(ctx, func() { c.Group.Run(func(ctx context.Context) { c.Maps.Abandon(ctx, id) }) })
 	}
 	if err != nil {
-		job.cancelWithParent(ctx) // it may have started
 		return nil, fmt.Errorf("calling %s: %w", r.name, err)
 	}
-	return job, nil
+	return &Job[Out]{ID: id.String(), host: n, name: r.name}, nil
 }
 
 func (r request) submit(ctx context.Context, c *core.Node) (protocol.CID, error) {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -208,6 +209,56 @@ func TestParentsAndChildren(t *testing.T) {
 			})
 		})
 	}
+}
+
+// TestWaitingJobKeepsNoRoomFromSubtasks queues a job for the GPU of a parent, which then submits its child.
+func TestWaitingJobKeepsNoRoomFromSubtasks(t *testing.T) {
+	child := versioned("child@1", 2)
+	parent := call.Define("parent@1", func(ctx context.Context, x int) (int, error) {
+		_ = nap(ctx, 10*time.Second)
+		return run(ctx, child, call.Node(ctx), x)
+	})
+	cfg := testnet.Config{Nodes: 1, Funcs: call.Funcs(parent, child), GPUs: map[int][]protocol.GPU{0: {{ID: "0"}}}}
+	simulateWith(t, cfg, func(t *testing.T, ctx context.Context, net *testnet.Net) {
+		gpu := call.Require(protocol.Require{MilliGPUs: protocol.WholeGPU})
+		first, second := must(parent.Submit(ctx, net.Node(0), 1, gpu))(t), must(parent.Submit(ctx, net.Node(0), 2, gpu))(t)
+		if got := must(first.Wait(ctx))(t) + must(second.Wait(ctx))(t); got != 6 {
+			t.Errorf("the sum is %d", got)
+		}
+	})
+}
+
+func TestWhichChildJobsEndWithTheirParent(t *testing.T) {
+	child := call.Define("child@1", func(ctx context.Context, _ int) (int, error) { return 0, nap(ctx, time.Minute) })
+	var ids sync.Map
+	parent := call.Define("parent@1", func(ctx context.Context, name string) (int, error) {
+		for kind, option := range map[string]call.Option{"plain": {}, "keyed": call.Key(name)} {
+			job, err := child.Submit(ctx, call.Node(ctx), 0, option)
+			if err != nil {
+				return 0, err
+			}
+			ids.Store(name+" "+kind, job.ID)
+		}
+		if name == "canceled" {
+			return 0, nap(ctx, time.Hour)
+		}
+		return 0, nil
+	})
+	simulateWith(t, testnet.Config{Nodes: 1, Slots: 5, Funcs: call.Funcs(parent, child)}, func(t *testing.T, ctx context.Context, net *testnet.Net) {
+		n := net.Node(0)
+		must(run(ctx, parent, n, "ended"))(t)
+		job := must(parent.Submit(ctx, n, "canceled"))(t)
+		time.Sleep(5 * time.Second)
+		if err := job.Cancel(ctx); err != nil {
+			t.Fatal(err)
+		}
+		for name, want := range map[string]error{"ended plain": nil, "ended keyed": nil, "canceled plain": call.ErrCanceled, "canceled keyed": nil} {
+			id, _ := ids.Load(name)
+			if _, err := child.Job(n, id.(string)).Wait(ctx); !errors.Is(err, want) {
+				t.Errorf("%s: got %v, want %v", name, err, want)
+			}
+		}
+	})
 }
 
 // TestWaitingTaskIsNoStraggler runs a job of which one task waits long for a subtask, beside idle nodes.

@@ -2,8 +2,8 @@
 // blocks and keys. The program links no sandbox, WebAssembly, Parquet, SSH or FUSE.
 //
 // The names that matter are [Start], [Config], [MapFunc], [Map], [Node.Invite], [Node.Submit], [Node.Wait],
-// [Node.Result], [Node.Add] and [Node.KV]. Package api has the specs, statuses and errors. Every machine runs this
-// program, the first with an empty token:
+// [Node.Result], [Node.Add] and [Node.KV]. Package api has the specs, statuses and errors, and package call
+// makes typed and durable calls. Every machine runs this program, the first with an empty token:
 //
 //	double := lite.MapFunc(func(_ context.Context, x int) (int, error) { return 2 * x, nil })
 //	n, err := lite.Start(ctx, lite.Config{Dir: dir, Join: token, Funcs: map[string]lite.Func{"double@1": double}})

@@ -19,7 +19,7 @@
 //
 // A pool is for work that the program waits for. Calls are not replicated or signed, so one takes a
 // fraction of a millisecond, and they end with the program. For work that must outlive the program,
-// use a job: see node.Node.Submit and package dataset.
+// use a job: see packages call and dataset.
 //
 // Each item yields exactly one value, even if nodes die or hang, because other nodes retry their
 // items. A function may therefore be called more than once with the same item.

@@ -27,8 +27,8 @@ type Options struct {
 	// Limit is the timeout for one item. When it expires, the function's context ends and the item
 	// fails.
 	Limit time.Duration
-	// Once retries an item only if its node is lost. By default, a very slow item also starts on a
-	// second node.
+	// Once retries an item only if its node is lost. By default, an item that is far slower than
+	// others also starts on a second node.
 	Once bool
 	// Reserve, if not nil, is what each worker needs from its node. The function finds its GPUs with
 	// node.Getenv(ctx, "CUDA_VISIBLE_DEVICES").
@@ -142,13 +142,13 @@ func (p *Pool[In, Out]) sendAll(ctx context.Context, first int, items []In, done
 		return
 	}
 	p.sender.Send(ctx, items, mapfunc.Attempt{}, func(o mapfunc.Outcome[Out]) {
-		isOwnDoing := errors.Is(o.Err, ErrClosed) || o.Err != nil && ctx.Err() != nil
-		switch lost, isLost := errors.AsType[*calls.LostError](o.Err); {
-		case isOwnDoing:
+		isCanceled := errors.Is(o.Err, ErrClosed) || ctx.Err() != nil
+		lost, isLost := errors.AsType[*calls.LostError](o.Err)
+		switch {
 		case isLost:
 			o.Err = fmt.Errorf("%w: %v", ErrLost, lost)
 			p.c.NoteFailure(o.Err.Error())
-		case o.Err != nil:
+		case o.Err != nil && !isCanceled:
 			o.Err = fmt.Errorf("calling %q: %w", p.name, o.Err)
 			p.c.NoteFailure(o.Err.Error())
 		case len(o.Failed) > 0:

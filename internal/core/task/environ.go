@@ -65,13 +65,12 @@ type Invocation struct {
 	Index, Tasks int         // the task's index and the number of tasks in its stage
 	Streams      []io.Reader // for a function with arguments: its inputs, one per stage if they are read in parallel
 
-	t *running
+	t         *running
+	generates bool
 }
 
-// Generates reports whether the function's stage has no input, and calls it once for each task.
-func (v *Invocation) Generates() bool {
-	return v.t != nil && v.t.stage.Generates && len(v.t.stage.Steps) == 1
-}
+// Generates reports whether the function is the first step of a stage without input.
+func (v *Invocation) Generates() bool { return v.generates }
 
 // Beside opens the concatenated results of the stage's i-th side input.
 func (v *Invocation) Beside(ctx context.Context, i int) (io.ReadCloser, error) {

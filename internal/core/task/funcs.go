@@ -24,16 +24,20 @@ func launchFunc(ctx context.Context, l *Launch) ([]byte, error) {
 	if !ok {
 		return nil, &program.Error{Kind: protocol.FailLoad, Text: fmt.Sprintf("the function %q is not registered on this node", p.Func)}
 	}
-	ctx = withInvocation(ctx, &Invocation{Args: p.Args, Index: t.w.Task.Index, Tasks: t.stage.Tasks, Streams: l.Streams, t: t})
+	ctx = withInvocation(ctx, &Invocation{
+		Args: p.Args, Index: t.w.Task.Index, Tasks: t.stage.Tasks, Streams: l.Streams, t: t, generates: t.generates(p),
+	})
 	lender := scope.NewLender(t.w.lend)
 	defer lender.Close()
-	return runFunc(ctx, &t.r.abandoned, p.Func, t.redacted(t.scoped(p.Func, lender, f)), t.w.Manifest.Limits, t.stderrWriter(), l.Streams[0], l.Out)
+	f = t.redacted(t.scoped(p.Func, lender, f))
+	return runFunc(ctx, &t.r.abandoned, p.Func, f, t.w.Manifest.Limits, t.stderrWriter(), l.Streams[0], l.Out)
 }
 
 // scoped returns a function that calls f with the task's scope in its context.
 func (t *running) scoped(name string, lender *scope.Lender, f Func) Func {
 	m := t.w.Manifest
-	s := scope.Scope{Name: name, Attempt: t.attempt, Held: scope.Hold(nil, t.r.cfg.Node, m.Require), Lender: lender, Strays: &t.r.abandoned}
+	s := scope.Scope{Name: name, Attempt: t.attempt, Lender: lender, Abandoned: &t.r.abandoned}
+	s.Held = scope.Hold(nil, t.r.cfg.Node, m.Require) // the submitter of a job need not be waiting for it
 	if t.w.Observer != nil {
 		s.Report = t.w.Observer.Report
 	}
@@ -44,7 +48,9 @@ func (t *running) scoped(name string, lender *scope.Lender, f Func) Func {
 			defer mu.Unlock()
 			return log.Write(p)
 		})
-		return f(scope.With(ctx, s, m.Origin), in, out, log)
+		ctx, end := scope.With(ctx, s, m.Origin)
+		defer end()
+		return f(ctx, in, out, log)
 	}
 }
 

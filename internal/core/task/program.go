@@ -61,9 +61,8 @@ func (t *running) program(ctx context.Context, role string, p *protocol.Program,
 		buffered := bufio.NewReaderSize(sources[0], t.inputBuffer())
 		_, err := buffered.Peek(1)
 		isEmpty := errors.Is(err, io.EOF) && sources[0].err == nil
-		generates := t.stage.Generates && len(t.stage.Steps) > 0 && p == &t.stage.Steps[0]
 		switch {
-		case isEmpty && !generates:
+		case isEmpty && !t.generates(p):
 			return nil
 		case !isEmpty && err != nil:
 			return failedIn(role, err)
@@ -87,6 +86,11 @@ func (t *running) program(ctx context.Context, role string, p *protocol.Program,
 		return failedIn(role, err)
 	}
 	return nil
+}
+
+// generates reports whether p is the first step of a stage that has no input.
+func (a *assignment) generates(p *protocol.Program) bool {
+	return a.stage.Generates && len(a.stage.Steps) > 0 && p == &a.stage.Steps[0]
 }
 
 // start runs p according to its kind and returns its log.

@@ -146,8 +146,8 @@ func (r *Runner) Scratch() string { return r.scratch }
 // running after their task ended.
 func (r *Runner) AbandonedFuncs() []string { return r.abandoned.Abandoned() }
 
-// Strays returns the tracker of the functions that ignore their context.
-func (r *Runner) Strays() *gofunc.Caller { return &r.abandoned }
+// Abandoned returns the tracker of the functions that ignore their context.
+func (r *Runner) Abandoned() *gofunc.Caller { return &r.abandoned }
 
 // Crashes returns Config.Crashes.
 func (r *Runner) Crashes() *crash.Watch { return r.cfg.Crashes }

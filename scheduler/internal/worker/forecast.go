@@ -156,7 +156,7 @@ func (f *forecast) serve(t *ticket) (taken int, last alloc.Grant) {
 	case taken == t.tasks:
 	case !t.large:
 		f.smallWaiting, f.slotsHeld = true, true
-	case t.holds && f.canHold():
+	case t.holds && f.canHold() && !f.w.parents.block(t.Request):
 		_, free := f.pool.Find(t.Request)
 		f.held = f.hold(t, time.Time{})
 		f.slotsHeld = free
@@ -221,7 +221,7 @@ func (f *forecast) describe(t *ticket, place int) *protocol.Ticket {
 		out.Lacks = "slots"
 	}
 	switch {
-	case t.large && f.canHold():
+	case t.large && f.canHold() && !f.w.parents.block(t.Request):
 		out.CanHold = true
 		out.Start = min(f.hold(t, time.Time{}).at.Sub(f.now), protocol.MaxEstimate)
 	case out.Lacks == "" && f.held != nil:

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/scheduler/internal/alloc"
 	"github.com/meshnode/meshnode/scheduler/internal/effect"
 )
 
@@ -27,10 +28,14 @@ func (w *Worker) Lend(now time.Time, job protocol.CID, k protocol.Key, waits boo
 }
 
 // Lent returns the number of running tasks that wait for subtasks.
-func (w *Worker) Lent() int { return w.lentFrom(0) }
+func (w *Worker) Lent() int { return w.parents.countFrom(0) }
 
-// lentFrom is like Lent for the tasks of at least the given depth.
-func (w *Worker) lentFrom(depth int) (n int) {
+// parents answers questions about the tasks and calls of one worker that wait for subtasks.
+type parents struct{ w *Worker }
+
+// countFrom returns the number of tasks of at least the given depth.
+func (p parents) countFrom(depth int) (n int) {
+	w := p.w
 	for i := range w.running {
 		if x := &w.running[i]; x.lent && x.turn.Depth >= depth {
 			n++
@@ -39,9 +44,37 @@ func (w *Worker) lentFrom(depth int) (n int) {
 	return n
 }
 
-// hasEnoughParents reports whether a ticket is for functions, and too many like them already wait here.
-func (w *Worker) hasEnoughParents(t *ticket) bool {
+// holdBack reports whether a ticket is for functions, and too many like them already wait here.
+func (p parents) holdBack(t *ticket) bool {
+	w := p.w
 	limit := maxLentPerSlot * w.slots
 	mayLend := t.turn.InProcess && !t.builtin
-	return mayLend && len(w.running) >= limit && w.lentFrom(t.turn.Depth) >= limit
+	return mayLend && len(w.running) >= limit && p.countFrom(t.turn.Depth) >= limit
+}
+
+// block reports whether a request needs what the parents hold. It must then keep no room from
+// others, because those may be the subtasks without which nothing ends.
+func (p parents) block(r alloc.Request) bool {
+	w := p.w
+	var held []alloc.Grant
+	for i := range w.running {
+		if x := &w.running[i]; x.lent {
+			held = append(held, x.grant)
+		}
+	}
+	for _, s := range w.calls.held {
+		if l := w.leases[s.id]; s.lent && l != nil {
+			held = append(held, l.grant)
+		}
+	}
+	if len(held) == 0 {
+		return false
+	}
+
+	pool := w.pool.Empty()
+	for _, g := range held {
+		pool.Claim(g)
+	}
+	_, fits := pool.Find(r)
+	return !fits
 }

@@ -191,7 +191,7 @@ func (f *forecast) canHoldSeat(t *ticket) bool {
 func (f *forecast) serveSeat(t *ticket) {
 	f.seats++
 	switch s := t.seat; {
-	case t.holds && f.canHoldSeat(t):
+	case t.holds && f.canHoldSeat(t) && !f.w.parents.block(t.Request):
 		backfill := s.backfill
 		if s.ready && f.now.Sub(s.readySince) < seatSettle {
 			backfill = time.Time{}

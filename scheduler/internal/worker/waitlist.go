@@ -116,12 +116,7 @@ func (l *waitlist) noteOffer(now time.Time, o *protocol.Offer) {
 // holdsBack reports whether a ticket must wait whatever room there is.
 func (w *Worker) holdsBack(now time.Time, t *ticket) bool {
 	isGathering := !t.builtin && now.Before(w.waitlist.opens)
-	return isGathering || w.passesOver(now, t)
-}
-
-// passesOver reports whether later tickets may take the room that a ticket waits for.
-func (w *Worker) passesOver(now time.Time, t *ticket) bool {
-	return w.suspects.holdBack(now, t) || w.hasEnoughParents(t)
+	return isGathering || w.suspects.holdBack(now, t) || w.parents.holdBack(t)
 }
 
 // forecastBefore returns the forecast after the tickets that precede t, and their number.
@@ -141,8 +136,10 @@ func (w *Worker) forecastBefore(now time.Time, t *ticket) (*forecast, int) {
 // serveAll serves some tickets, other than those that are passed over.
 func (f *forecast) serveAll(tickets []*ticket) {
 	for i := 0; i < len(tickets) && !f.settled(); i++ {
-		if !f.w.waitlist.silent[tickets[i].coordinator] && !f.w.passesOver(f.now, tickets[i]) {
-			f.serve(tickets[i])
+		t := tickets[i]
+		isPassedOver := f.w.waitlist.silent[t.coordinator] || f.w.suspects.holdBack(f.now, t) || f.w.parents.holdBack(t)
+		if !isPassedOver {
+			f.serve(t)
 		}
 	}
 }

@@ -71,6 +71,7 @@ type Worker struct {
 	seats    seating
 	preempt  preemption
 	suspects suspects
+	parents  parents
 	leases   map[uint64]*lease
 	thief    thief
 	lifeline []lifeline
@@ -132,6 +133,7 @@ func NewWorkerWith(has protocol.Needs, rng *rand.Rand) *Worker {
 	w.seats.w = w
 	w.preempt.w = w
 	w.suspects.w = w
+	w.parents.w = w
 	return w
 }
 
@@ -299,7 +301,8 @@ func (w *Worker) fill(now time.Time) []effect.Effect {
 		grant, free := w.pool.Find(d.Request)
 		fits := free && cores+d.cores <= w.slots
 		taken := !free && d.Exclusive() && !w.preempt.couldFree(d)
-		if taken || w.suspects.mustGiveBack(now, &next) || w.preempt.hasLostRoom(&next, fits) {
+		blocksSubtasks := !free && w.parents.block(d.Request)
+		if taken || blocksSubtasks || w.suspects.mustGiveBack(now, &next) || w.preempt.hasLostRoom(&next, fits) {
 			w.queue = w.queue[1:]
 			back.add(next.job, next.task)
 			continue

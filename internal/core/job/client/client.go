@@ -141,9 +141,9 @@ func (c *Client) Inputs(ctx context.Context, job protocol.CID) ([]protocol.CID, 
 	return m.Inputs, nil
 }
 
-// Manifest returns a job's manifest, which says nothing about whether the job was removed. With outlast, it waits for the
+// Manifest returns a job's manifest, which says nothing about whether the job was removed. It may wait for the
 // end of an outage, as a Tracker does.
-func (c *Client) Manifest(ctx context.Context, job protocol.CID, outlast bool) (*protocol.Manifest, error) {
+func (c *Client) Manifest(ctx context.Context, job protocol.CID, wait bool) (*protocol.Manifest, error) {
 	if err := cmp.Or(c.group.Err(), replica.CheckCID(job)); err != nil {
 		return nil, err
 	}
@@ -153,7 +153,7 @@ func (c *Client) Manifest(ctx context.Context, job protocol.CID, outlast bool) (
 		}
 	}
 
-	if !outlast {
+	if !wait {
 		s, err := c.State(ctx, job)
 		if err != nil {
 			return nil, err

@@ -23,7 +23,9 @@ var errKeyChanged = errors.New("the key has changed")
 
 // SubmitKeyed is like Submit, but returns the job that has the key if there is one and it is still kept. The job
 // replaced, which may be zero, does not count. After an error, a call with the same key makes no second job.
-func (s *Service) SubmitKeyed(ctx context.Context, spec api.JobSpec, key protocol.EntryName, replaced protocol.CID) (_ protocol.CID, err error) {
+func (s *Service) SubmitKeyed(
+	ctx context.Context, spec api.JobSpec, key protocol.EntryName, replaced protocol.CID,
+) (_ protocol.CID, err error) {
 	hold := s.Store.Hold()
 	b := s.newBuilder(hold, &spec, nil)
 	defer func() {
@@ -48,10 +50,11 @@ func (s *Service) SubmitKeyed(ctx context.Context, spec api.JobSpec, key protoco
 			return "", err
 		}
 
-		switch err := s.record(ctx, key, seen, protocol.KeyedJob{Manifest: doc, Until: m.KeepUntil}); {
-		case err == nil:
+		err = s.record(ctx, key, seen, protocol.KeyedJob{Manifest: doc, Until: m.KeepUntil})
+		if err == nil {
 			return s.deliver(ctx, m, doc)
-		case !errors.Is(err, errKeyChanged):
+		}
+		if !errors.Is(err, errKeyChanged) {
 			return "", fmt.Errorf("recording the job's key: %w", err)
 		}
 	}
@@ -113,9 +116,16 @@ func (s *Service) adopt(ctx context.Context, e *protocol.Entry, replaced protoco
 		return "", nil
 	case isCommitted:
 		return id, nil
-	case mayStart: // a second commit is harmless
-		return s.deliver(ctx, m, recorded.Manifest)
-	case client.MayReturn(err):
+	}
+
+	mayExist := client.MayReturn(err)
+	if mayStart { // a second commit is harmless
+		_, err = s.deliver(ctx, m, recorded.Manifest)
+		if !errors.Is(err, api.ErrNoCapableNode) { // otherwise its version of a function is gone
+			return id, err
+		}
+	}
+	if mayExist {
 		return "", err
 	}
 	return "", nil

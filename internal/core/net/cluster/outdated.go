@@ -65,6 +65,10 @@ func (c *Cluster) CheckReaders(ctx context.Context, m *protocol.Manifest) error 
 		return nil
 	}
 	slices.Sort(names)
-	return fmt.Errorf("%w (%s), which cannot coordinate a job with start times, replicas, several nodes, --after-any or --after-failure; "+
-		"update meshnode there and restart it, or stop that node", api.ErrOldMembers, quantity.JoinUpTo(names, ", ", maxOutdatedNamed))
+	what := "a job with start times, replicas, several nodes, --after-any or --after-failure"
+	if m.Delayed() {
+		what = "a call with a delay"
+	}
+	return fmt.Errorf("%w (%s), which cannot coordinate %s; update meshnode there and restart it, or stop that node",
+		api.ErrOldMembers, quantity.JoinUpTo(names, ", ", maxOutdatedNamed), what)
 }

@@ -34,10 +34,11 @@ func (w *funcWorker) Call(call []byte) ([]byte, error) {
 	name := w.engage.Program.Func
 	lender := scope.NewLender(w.lend)
 	defer lender.Close()
-	ctx := scope.With(w.ctx, scope.Scope{
+	ctx, end := scope.With(w.ctx, scope.Scope{
 		Name: name, Attempt: header.Failed + 1, Family: w.engage.Family, Held: scope.Hold(header.Held, w.node, w.engage.Reserve),
-		Lender: lender, Strays: w.runner.Strays(),
+		Lender: lender, Abandoned: w.runner.Abandoned(),
 	}, header.Origin)
+	defer end()
 
 	b := &calls.Batch{Node: w.node, Level: w.engage.Level, Call: body}
 	var log bytes.Buffer
@@ -53,14 +54,13 @@ func (w *funcWorker) Call(call []byte) ([]byte, error) {
 	case !found:
 		return nil, fmt.Errorf("there is no function %q", name)
 	case err != nil:
+		return mapfunc.Refusal(err)
 	case b.Reply == nil:
-		err = fmt.Errorf("the function %q cannot answer calls, because MapFunc did not make it", name)
+		return mapfunc.Refusal(fmt.Errorf("the function %q cannot answer calls, because MapFunc did not make it", name))
 	case int64(len(b.Reply)) > w.maxReply():
-		err = fmt.Errorf("the values of one call have %d bytes; the limit for a reply is %d", len(b.Reply), w.maxReply())
-	default:
-		return b.Reply, nil
+		return mapfunc.Refusal(fmt.Errorf("the values of one call have %d bytes; the limit is %d", len(b.Reply), w.maxReply()))
 	}
-	return mapfunc.Refusal(err)
+	return b.Reply, nil
 }
 
 func (w *funcWorker) maxReply() int64 {

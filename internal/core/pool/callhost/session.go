@@ -110,7 +110,8 @@ func (h *Host) open(ctx context.Context, hold *storage.Hold, spec api.CallSpec, 
 	}
 	parent := scope.Of(ctx)
 	s, err := calls.Open(ctx, calls.Options{Program: *program, Confinement: confinement, Reserve: spec.Reserve, Workers: spec.Workers,
-		Now: spec.Process, Borrow: spec.Inside == insideTask, Once: spec.Once, Secrets: secrets, Depth: parent.Depth, Family: parent.Family}, m, to)
+		Now: spec.Process, Borrow: spec.Inside == insideTask, Once: spec.Once, Secrets: secrets,
+		Depth: parent.Depth, Family: parent.Family}, m, to)
 	if errors.Is(err, calls.ErrNoNodes) {
 		err = h.cfg.Cluster.ExplainBuilds(err, m.needs.Funcs)
 	}

@@ -117,5 +117,6 @@ func (s *Session) prefersAnother(now time.Time, c *call, w *worker) bool {
 	if now.Sub(c.made) < avoidFor {
 		return slices.ContainsFunc(s.places, func(p Node) bool { return s.usable(p.ID) && !slices.Contains(c.avoid, p.ID) })
 	}
-	return slices.ContainsFunc(s.workers, func(other *worker) bool { return other.available() && !slices.Contains(c.avoid, other.place.ID) })
+	isUntried := func(other *worker) bool { return other.available() && !slices.Contains(c.avoid, other.place.ID) }
+	return slices.ContainsFunc(s.workers, isUntried)
 }

@@ -64,8 +64,8 @@ func (s *Session) dispatch() {
 	s.urge(waiting - soon)
 }
 
-// assignQueued assigns calls in their order until no worker accepts the next one. A call that avoids nodes may
-// wait although workers are idle, so the others pass it.
+// assignQueued assigns calls in their order until no worker accepts the next one. A call that is isolated or
+// prefers another node may wait although workers are idle, so the others pass it.
 func (s *Session) assignQueued(now time.Time) {
 	var passed []*call
 	for c := s.queue.peek(); c != nil; c = s.queue.peek() {

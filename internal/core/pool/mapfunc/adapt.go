@@ -97,7 +97,8 @@ func (a adapter[In, Out]) run(ctx context.Context, in io.Reader, out, log io.Wri
 
 // mapBatch calls the function with each item of a call, and sets the reply.
 func (a adapter[In, Out]) mapBatch(ctx context.Context, b *calls.Batch) error {
-	format := value.Format{First: notationOf(b.Call), Loose: a.loose}
+	format := value.Format{Loose: a.loose}
+	format.First, _ = value.Notations(b.Call)
 	q, undecoded, err := decodeItems[In](format, b.Call)
 	if err != nil {
 		return err

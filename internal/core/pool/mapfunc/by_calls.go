@@ -96,7 +96,8 @@ func (m *mapping[In, Out]) explain(ctx context.Context, why error) error {
 // settle records the outcome of a chunk. It returns the items that get another attempt, or nil.
 func (m *mapping[In, Out]) settle(ctx context.Context, c *chunk[In, Out]) (retry *chunk[In, Out], err error) {
 	o := c.outcome
-	switch lost, isLost := errors.AsType[*calls.LostError](o.Err); {
+	lost, isLost := errors.AsType[*calls.LostError](o.Err)
+	switch {
 	case isLost:
 		return nil, fmt.Errorf("%w: every node that got the batch starting at item %d was lost; %v", api.ErrJobFailed, c.index(0), lost)
 	case errors.Is(o.Err, errReply):

@@ -28,16 +28,19 @@ const (
 // failure is the error of one item, on its worker.
 type failure struct {
 	err      error
+	text     string // of err, whose method may panic
 	panicked any    // the value of a panic, or nil
 	location string // of that panic
 	stack    string
 }
 
+func failureOf(err error) *failure { return &failure{err: err, text: err.Error()} }
+
 func (f *failure) Error() string {
 	if f.panicked != nil {
 		return fmt.Sprintf("panicked: %v%s", f.panicked, f.location)
 	}
-	return cmp.Or(f.err.Error(), "an error without a message")
+	return cmp.Or(f.text, "an error without a message")
 }
 
 func (f *failure) Unwrap() error { return f.err }
@@ -49,12 +52,12 @@ func (f *failure) isFinal() bool {
 }
 
 func encodingFailure(err error) *failure {
-	return &failure{err: cause.Mark(fmt.Errorf("encoding a value: %w", err), task.ErrPermanent)}
+	return failureOf(cause.Mark(fmt.Errorf("encoding a value: %w", err), task.ErrPermanent))
 }
 
 // decodingFailure is not final, because another node may run another build.
 func decodingFailure(err error) *failure {
-	return &failure{err: fmt.Errorf("decoding an item: %w", err)}
+	return failureOf(fmt.Errorf("decoding an item: %w", err))
 }
 
 // callWithin calls f with one item. If limit is positive, the item fails after that time, whatever f does.
@@ -67,7 +70,7 @@ func callWithin[In, Out any](ctx context.Context, limit time.Duration, f func(co
 
 	var none, out Out // an abandoned function still sets out
 	run := scope.Of(ctx)
-	err := cmp.Or(run.Strays, new(gofunc.Caller)).Run(timed, run.Name, limitGrace, func() error {
+	err := cmp.Or(run.Abandoned, new(gofunc.Caller)).Run(timed, run.Name, limitGrace, func() error {
 		var failed *failure
 		if out, failed = callSafely(timed, f, in); failed != nil {
 			return failed
@@ -81,9 +84,9 @@ func callWithin[In, Out any](ctx context.Context, limit time.Duration, f func(co
 	case failed != nil && failed.panicked != nil:
 		return none, failed
 	case isLate:
-		return none, &failure{err: fmt.Errorf("it took longer than its limit of %s: %w", limit, cmp.Or(err, timed.Err()))}
+		return none, failureOf(fmt.Errorf("it took longer than its limit of %s: %w", limit, cmp.Or(err, timed.Err())))
 	case err != nil:
-		return none, &failure{err: err}
+		return none, failureOf(err)
 	}
 	return out, nil
 }
@@ -99,7 +102,7 @@ func callSafely[In, Out any](ctx context.Context, f func(context.Context, In) (O
 
 	out, err := f(ctx, in)
 	if err != nil {
-		return none, &failure{err: err}
+		return none, failureOf(err)
 	}
 	return out, nil
 }

@@ -87,7 +87,7 @@ type mapping[In, Out any] struct {
 
 	values   []Out
 	ended    []bool // by item: it has its value, or is in failed
-	done     int    // the number of those
+	done     int    // the number of items that have ended
 	failed   api.ItemErrors
 	reported int
 }

@@ -3,6 +3,7 @@ package mapfunc
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"reflect"
 	"slices"
@@ -65,7 +66,7 @@ func (s *Sender[In, Out]) Send(ctx context.Context, items []In, a Attempt, done 
 	header := protocol.CallHeader{Failed: a.Failed, Origin: scope.Origin(ctx), Held: scope.Of(ctx).Held}
 	g := &gathering[Out]{total: len(items), missing: len(items), done: done}
 	for first := 0; first < len(items); {
-		body, format, n, err := s.encodeSome(items[first:])
+		body, n, err := s.encodeSome(items[first:])
 		from := first
 		first += n
 		if err != nil {
@@ -73,10 +74,14 @@ func (s *Sender[In, Out]) Send(ctx context.Context, items []In, a Attempt, done 
 			continue
 		}
 
+		preferred, used := value.Notations(body)
 		s.Client.Call(ctx, calls.Request{Body: body, Header: header, Avoid: a.Avoid}, func(reply []byte, err error) {
 			o := Outcome[Out]{Err: err}
 			if err == nil {
-				o = decodeReply[Out](format, reply, n)
+				o = decodeReply[Out](s.Format, reply, n)
+			}
+			if errors.Is(o.Err, errRefused) && used != preferred {
+				o.Err = fmt.Errorf("%w; a node of an earlier release cannot receive these items of type %s", o.Err, reflect.TypeFor[In]())
 			}
 			g.add(from, n, o)
 		})
@@ -84,10 +89,9 @@ func (s *Sender[In, Out]) Send(ctx context.Context, items []In, a Attempt, done 
 }
 
 // encodeSome returns a call of the first n items. If it fails, n is 1.
-func (s *Sender[In, Out]) encodeSome(items []In) (body []byte, format value.Format, n int, err error) {
-	format = s.Format
+func (s *Sender[In, Out]) encodeSome(items []In) (body []byte, n int, err error) {
 	for n = min(len(items), cmp.Or(int(s.fitting.Load()), growth)); ; n /= 2 {
-		body, format.First, err = value.Choose(s.Format, batchItems[In]{Limit: s.Limit, Items: items[:n]})
+		body, err = value.Marshal(s.Format, batchItems[In]{Limit: s.Limit, Items: items[:n]})
 		if n == 1 || err == nil && len(body) <= maxCallBytes {
 			break
 		}
@@ -97,14 +101,14 @@ func (s *Sender[In, Out]) encodeSome(items []In) (body []byte, format value.Form
 	case err != nil:
 		s.fitting.Store(1) // the next item probably fails too
 		_, itemErr := value.Marshal(s.Format, items[0])
-		return nil, format, 1, cmp.Or(itemErr, err)
+		return nil, 1, cmp.Or(itemErr, err)
 	case len(body) > protocol.MaxCall:
-		return nil, format, 1, TooLarge[In](len(body))
+		return nil, 1, TooLarge[In](len(body))
 	}
 	const margin = 0.9
 	fitting := int64(margin * maxCallBytes * float64(n) / float64(len(body)))
 	s.fitting.Store(max(1, min(fitting, growth*int64(n))))
-	return body, format, n, nil
+	return body, n, nil
 }
 
 // TooLarge returns the error for an item whose encoding exceeds protocol.MaxCall.

@@ -16,8 +16,9 @@ import (
 	"github.com/meshnode/meshnode/internal/core/pool/value"
 )
 
-// A call holds batchItems, in JSON or in CBOR, and its reply batchValues in the same notation. Every release reads both.
-// A reply that they cannot hold is itemized instead, which an earlier release reports as an error.
+// A call holds batchItems from value.Marshal, and its reply batchValues in the first notation of the caller's format. A
+// reply that this would change is itemized instead. An earlier release reads calls in either first notation. It fails on
+// one in the other notation and on an itemized reply, so it never sends or takes a changed value in their place.
 
 // batchItems are the arguments of a call.
 type batchItems[In any] struct {
@@ -49,17 +50,9 @@ const itemizedMark = 'I'
 // itemized is like batchValues, but each value has its own notation, and failures may be final.
 type itemized struct {
 	_      struct{} `cbor:",toarray"`
-	Values [][]byte // from value.Marshal, with the notation of the call first
+	Values [][]byte // from value.Marshal, in the caller's format
 	Failed []batchFailure
 	Final  []int // the indexes of the failed items that should not be tried again
-}
-
-// notationOf returns the notation of batchItems or batchValues.
-func notationOf(batch []byte) value.Notation {
-	if len(batch) > 0 && batch[0] == '{' {
-		return value.JSON
-	}
-	return value.CBOR
 }
 
 // Refusal returns the reply to a call that has failed as a whole.
@@ -69,16 +62,17 @@ func Refusal(why error) ([]byte, error) {
 
 // decodeItems returns the items of a call. If some are not of the function's type, it also returns their errors.
 func decodeItems[In any](f value.Format, call []byte) (q batchItems[In], errs []error, err error) {
-	if q, err = value.Decode[batchItems[In]](f, call); err == nil {
+	if q, err = value.Unmarshal[batchItems[In]](f, call); err == nil {
 		return q, nil, nil
 	}
-	raw, err := value.Decode[batchItems[value.Raw]](f, call)
+	raw, err := value.Unmarshal[batchItems[value.Raw]](f, call)
 	if err != nil {
 		return q, nil, fmt.Errorf("decoding the items: %w", err)
 	}
 
 	q = batchItems[In]{Limit: raw.Limit, Items: make([]In, len(raw.Items))}
 	errs = make([]error, len(raw.Items))
+	_, f.First = value.Notations(call)
 	for i, item := range raw.Items {
 		q.Items[i], errs[i] = value.Decode[In](f, item)
 	}
@@ -141,10 +135,11 @@ func decodeReply[Out any](f value.Format, data []byte, n int) (o Outcome[Out]) {
 	if rest, isItemized := bytes.CutPrefix(data, []byte{itemizedMark}); isItemized {
 		v, final, o.Err = decodeItemized[Out](f, rest)
 	} else {
-		v, o.Err = value.Decode[batchValues[Out]](value.Format{First: notationOf(data), Loose: f.Loose}, data)
+		f.First, _ = value.Notations(data) // a refusal is always in CBOR
+		v, o.Err = value.Decode[batchValues[Out]](f, data)
 	}
 
-	isOutside := func(f batchFailure) bool { return f.Index < 0 || f.Index >= n }
+	isOutside := func(x batchFailure) bool { return x.Index < 0 || x.Index >= n }
 	switch {
 	case o.Err != nil:
 		return Outcome[Out]{Err: fmt.Errorf("decoding the values: %w; %w", o.Err, errReply)}
@@ -158,9 +153,9 @@ func decodeReply[Out any](f value.Format, data []byte, n int) (o Outcome[Out]) {
 	slices.Sort(final)
 	slices.SortFunc(v.Failed, func(a, b batchFailure) int { return cmp.Compare(a.Index, b.Index) })
 	v.Failed = slices.CompactFunc(v.Failed, func(a, b batchFailure) bool { return a.Index == b.Index })
-	for _, f := range v.Failed {
-		_, isFinal := slices.BinarySearch(final, f.Index)
-		o.Failed = append(o.Failed, &api.ItemError{Index: f.Index, Node: peer.ID(f.Node), Text: f.Text, Log: f.Log, Permanent: isFinal})
+	for _, x := range v.Failed {
+		_, isFinal := slices.BinarySearch(final, x.Index)
+		o.Failed = append(o.Failed, &api.ItemError{Index: x.Index, Node: peer.ID(x.Node), Text: x.Text, Log: x.Log, Permanent: isFinal})
 	}
 	return o
 }

@@ -2,11 +2,14 @@ package value
 
 import (
 	"bytes"
+	"encoding/json"
 	"fmt"
 	"math"
+	"math/big"
 	"reflect"
 	"slices"
 	"strings"
+	"time"
 )
 
 // compare returns an error that says where a decoded copy differs from the value. Both are pointers.
@@ -51,6 +54,9 @@ type comparer struct {
 }
 
 func (c *comparer) values(a, b reflect.Value) *difference {
+	if c.format.Loose && encodesItself(a.Type(), c.format.First) {
+		return nil
+	}
 	if same, decides := askType(a, b); decides {
 		return differenceUnless(same, a)
 	}
@@ -69,10 +75,17 @@ func (c *comparer) values(a, b reflect.Value) *difference {
 	case reflect.Map:
 		return c.maps(a, b)
 	case reflect.Struct:
+		if a.Type().ConvertibleTo(timeType) {
+			return differenceUnless(timeOf(a).Equal(timeOf(b)), a)
+		}
 		return c.structs(a, b)
 	}
 	return differenceUnless(a.Equal(b), a)
 }
+
+var timeType = reflect.TypeFor[time.Time]()
+
+func timeOf(v reflect.Value) time.Time { return v.Convert(timeType).Interface().(time.Time) }
 
 func differenceUnless(same bool, v reflect.Value) *difference {
 	if same {
@@ -108,16 +121,40 @@ func (c *comparer) interfaces(a, b reflect.Value) *difference {
 		return &difference{in: a.Type()}
 	}
 
-	d := &difference{in: a.Elem().Type(), advice: fmt.Sprintf(", because an interface does not keep the type %s; declare that type", a.Elem().Type())}
-	if !c.format.Loose {
-		return d
+	if c.format.Loose && c.convertsBack(a, b) {
+		return nil
 	}
-	back := reflect.New(a.Elem().Type()) // nothing is lost if the copy converts back
+	t := a.Elem().Type()
+	return &difference{in: t, advice: fmt.Sprintf(", because an interface does not keep the type %s; declare that type", t)}
+}
+
+// convertsBack reports whether the generic value in the interface b has all of the one in a.
+func (c *comparer) convertsBack(a, b reflect.Value) bool {
 	data, err := c.format.First.encode(b.Interface())
-	if err != nil || c.format.decode(data, back.Interface()) != nil || c.values(addressable(a.Elem()), back.Elem()) != nil {
-		return d
+	if err != nil || c.format.First == JSON && hasRoundedInteger(data) {
+		return false
 	}
-	return nil
+	back := reflect.New(a.Elem().Type())
+	return c.format.decode(data, back.Interface()) == nil && c.values(addressable(a.Elem()), back.Elem()) == nil
+}
+
+// hasRoundedInteger reports whether a JSON text has an integer that no float64 equals. The shortest form of a large
+// float64 ends in zeros, so it can read like the integer that it has replaced.
+func hasRoundedInteger(text []byte) bool {
+	d := json.NewDecoder(bytes.NewReader(text))
+	d.UseNumber()
+	for {
+		token, err := d.Token()
+		if err != nil {
+			return false
+		}
+		number, _ := token.(json.Number)
+		if n, isInteger := new(big.Int).SetString(string(number), 10); isInteger {
+			if _, accuracy := n.Float64(); accuracy != big.Exact {
+				return true
+			}
+		}
+	}
 }
 
 func (c *comparer) lists(a, b reflect.Value) *difference {
@@ -179,7 +216,8 @@ func (c *comparer) structs(a, b reflect.Value) *difference {
 			continue
 		}
 		if !f.IsExported() {
-			d.advice = fmt.Sprintf("; export the field %s of %s, tag it `json:\"-\"`, or give that type MarshalJSON and UnmarshalJSON", f.Name, t)
+			const advice = "; export the field %s of %s, tag it `json:\"-\"`, or keep it in the methods MarshalJSON and UnmarshalJSON"
+			d.advice = fmt.Sprintf(advice, f.Name, t)
 		}
 		return d.within("." + f.Name)
 	}

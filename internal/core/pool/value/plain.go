@@ -71,15 +71,48 @@ func hasPlainFields(t reflect.Type, around []reflect.Type) bool {
 	return true
 }
 
-var marshalers = []reflect.Type{
-	reflect.TypeFor[json.Marshaler](), reflect.TypeFor[json.Unmarshaler](),
-	reflect.TypeFor[cbor.Marshaler](), reflect.TypeFor[cbor.Unmarshaler](),
-	reflect.TypeFor[encoding.TextMarshaler](), reflect.TypeFor[encoding.TextUnmarshaler](),
-	reflect.TypeFor[encoding.BinaryMarshaler](), reflect.TypeFor[encoding.BinaryUnmarshaler](),
+// methods are the interfaces with which a type takes over its encoding.
+type methods struct{ marshaler, unmarshaler reflect.Type }
+
+func methodsOf[M, U any]() methods { return methods{reflect.TypeFor[M](), reflect.TypeFor[U]()} }
+
+var (
+	binaryMethods = methodsOf[encoding.BinaryMarshaler, encoding.BinaryUnmarshaler]()
+	textMethods   = methodsOf[encoding.TextMarshaler, encoding.TextUnmarshaler]()
+	// methodsIn lists those that each notation uses, the preferred first.
+	methodsIn = [...][]methods{
+		JSON: {methodsOf[json.Marshaler, json.Unmarshaler](), textMethods},
+		CBOR: {methodsOf[cbor.Marshaler, cbor.Unmarshaler](), binaryMethods, textMethods},
+	}
+)
+
+// hasOwnEncoding reports whether any notation treats a type specially.
+func hasOwnEncoding(t reflect.Type) bool {
+	pointer := reflect.PointerTo(t)
+	hasEither := func(m methods) bool { return pointer.Implements(m.marshaler) || pointer.Implements(m.unmarshaler) }
+	return t == reflect.TypeFor[json.Number]() || slices.ContainsFunc(slices.Concat(methodsIn[:]...), hasEither)
 }
 
-func hasOwnEncoding(t reflect.Type) bool {
-	return t == reflect.TypeFor[json.Number]() || slices.ContainsFunc(marshalers, reflect.PointerTo(t).Implements)
+// encodesItself reports whether a type has both methods for a notation. Those of an embedded field do not count, because
+// they know nothing of the other fields.
+func encodesItself(t reflect.Type, n Notation) bool {
+	if t.PkgPath() == "" { // it has no name, or is predeclared
+		return false
+	}
+	pointer := reflect.PointerTo(t)
+	hasBoth := func(m methods) bool { return pointer.Implements(m.marshaler) && pointer.Implements(m.unmarshaler) }
+	if !slices.ContainsFunc(methodsIn[n], hasBoth) {
+		return false
+	}
+	return t.Kind() != reflect.Struct || !slices.ContainsFunc(slices.Collect(t.Fields()), lendsEncoding)
+}
+
+func lendsEncoding(f reflect.StructField) bool {
+	t := f.Type
+	if t.Kind() == reflect.Pointer {
+		t = t.Elem()
+	}
+	return f.Anonymous && hasOwnEncoding(t)
 }
 
 // isLeftOut reports whether the author of a struct does not want a field to travel.

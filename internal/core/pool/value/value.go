@@ -10,7 +10,7 @@
 //   - Nil and empty slices and maps are alike, and so are all NaNs.
 //   - A field with the tag json:"-" is left out on purpose.
 //
-// All functions are safe for concurrent use.
+// All functions are safe for concurrent use. A value must not change while it is encoded, even under a lock of its own.
 package value
 
 import (
@@ -38,9 +38,9 @@ func (n Notation) other() Notation { return 1 - n }
 // Format is the way in which an API encodes its values.
 type Format struct {
 	First Notation
-	// Loose keeps two habits of the released APIs. In the first notation, the content of an interface may arrive as
-	// that notation's generic types, such as a float64 for an int, if nothing is lost. And a receiver ignores fields
-	// that its type lacks.
+	// Loose keeps the habits of the released APIs. A receiver ignores fields that its type lacks. In the first
+	// notation, a type that encodes itself is trusted, and the content of an interface may arrive as generic types,
+	// such as a float64 for an int, if nothing is lost.
 	Loose bool
 }
 
@@ -55,13 +55,29 @@ var (
 // release fails on such a value.
 const otherMark = 0xff
 
-// Marshal encodes v.
+// Marshal encodes v. If the format's first notation would change it, Marshal marks and uses the other one.
 func Marshal[T any](f Format, v T) ([]byte, error) {
-	data, n, err := Choose(f, v)
-	if err != nil || n == f.First {
-		return data, err
+	data, err := Encode(f, v)
+	if err == nil {
+		return data, nil
 	}
-	return append([]byte{otherMark}, data...), nil
+	if data, otherErr := Encode(Format{First: f.First.other()}, v); otherErr == nil {
+		return append([]byte{otherMark}, data...), nil
+	}
+	return nil, err
+}
+
+// Notations returns the first notation of the format with which Marshal has encoded a struct, and the one that it has used.
+func Notations(data []byte) (first, used Notation) {
+	rest, isOther := bytes.CutPrefix(data, []byte{otherMark})
+	used = CBOR
+	if len(rest) > 0 && rest[0] == '{' {
+		used = JSON
+	}
+	if isOther {
+		return used.other(), used
+	}
+	return used, used
 }
 
 // Unmarshal decodes the result of Marshal.
@@ -70,18 +86,6 @@ func Unmarshal[T any](f Format, data []byte) (T, error) {
 		return Decode[T](Format{First: f.First.other(), Loose: f.Loose}, data[1:])
 	}
 	return Decode[T](f, data)
-}
-
-// Choose is like Marshal, but leaves it to the caller to tell the receiver the notation.
-func Choose[T any](f Format, v T) ([]byte, Notation, error) {
-	data, err := Encode(f, v)
-	if err == nil {
-		return data, f.First, nil
-	}
-	if data, otherErr := Encode(Format{First: f.First.other()}, v); otherErr == nil {
-		return data, f.First.other(), nil
-	}
-	return nil, f.First, err
 }
 
 // Encode encodes v in the format's first notation only.
@@ -168,7 +172,9 @@ var modes = func() (out struct {
 	loose, strict cbor.DecMode
 }) {
 	var errs [3]error
-	out.encode, errs[0] = cbor.EncOptions{Time: cbor.TimeRFC3339Nano, TimeTag: cbor.EncTagRequired, TextMarshaler: cbor.TextMarshalerTextString}.EncMode()
+	out.encode, errs[0] = cbor.EncOptions{
+		Time: cbor.TimeRFC3339Nano, TimeTag: cbor.EncTagRequired, TextMarshaler: cbor.TextMarshalerTextString,
+	}.EncMode()
 	options := cbor.DecOptions{
 		UTF8: cbor.UTF8DecodeInvalid, MaxArrayElements: math.MaxInt32, MaxMapPairs: math.MaxInt32, MaxNestedLevels: maxDepth,
 		TextUnmarshaler: cbor.TextUnmarshalerTextString,

@@ -59,6 +59,7 @@ func TestRefusals(t *testing.T) {
 			"panicked":                errOf(f, panicky{}),
 			"*[]int":                  errOf(f, &nilSlice),
 			"func()":                  errOf(f, func() {}),
+			"the type uint":           errOf[any](Format{First: JSON, Loose: f.Loose}, uint(1700000000123457000)),
 			"the type int64":          errOf[any](Format{First: JSON, Loose: f.Loose}, int64(1<<60+1)),
 		} {
 			if err == nil || !strings.Contains(err.Error(), want) {
@@ -82,9 +83,29 @@ func TestReleasedEncodings(t *testing.T) {
 		if got, err := Marshal(OfMap, v); err != nil || !bytes.Equal(got, wantJSON) {
 			t.Errorf("a map sends %#v as %q, %v", v, got, err)
 		}
-		if _, notation, err := Choose(OfPool, v); err != nil || notation != CBOR {
+		if _, err := Encode(OfPool, v); err != nil {
 			t.Errorf("a pool does not send %#v as CBOR: %v", v, err)
 		}
+	}
+}
+
+type stamp time.Time
+
+func (s stamp) MarshalJSON() ([]byte, error)     { return time.Time(s).MarshalJSON() }
+func (s *stamp) UnmarshalJSON(data []byte) error { return (*time.Time)(s).UnmarshalJSON(data) }
+
+func TestTypesThatEncodeThemselves(t *testing.T) {
+	for _, f := range []Format{Exact, OfMap, OfPool} {
+		if err := errOf(f, stamp(time.Now())); err != nil {
+			t.Errorf("%+v: %v", f, err)
+		}
+	}
+	type event struct {
+		Missing, Spaced json.RawMessage
+		Fields          map[string]any
+	}
+	if _, err := Encode(OfMap, event{Spaced: []byte(`[ "<" ]`), Fields: map[string]any{"n": 1}}); err != nil {
+		t.Error(err)
 	}
 }
 

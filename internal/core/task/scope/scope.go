@@ -19,33 +19,50 @@ import (
 
 // Scope describes one run of a function. It does not change.
 type Scope struct {
-	Name    string          // of the function
-	Attempt int             // from 1
-	Done    <-chan struct{} // closed when the run is canceled or has ended
+	Name    string // of the function
+	Attempt int    // from 1
 	// Depth and Family are those of the run's subtasks; see protocol.Engage. Held is what the run and its ancestors
 	// keep while they wait.
 	Depth  int
 	Family uint64
 	Held   []protocol.Holding
 
-	Lender *Lender
-	Strays *gofunc.Caller // tracks the goroutines that ignore their context
+	Lender    *Lender
+	Abandoned *gofunc.Caller // tracks the goroutines that ignore their context
 	// These are nil in a call.
 	Log    io.Writer
 	Report func(protocol.Progress)
+
+	canceled context.Context // see IfCanceled
 }
 
 type key struct{}
 
-// With returns the context of a run that was asked for by origin. It sets s.Depth and s.Done.
-func With(ctx context.Context, s Scope, origin protocol.Origin) context.Context {
+// With returns the context of a run that was asked for by origin. It sets s.Depth. The caller must call end when
+// the function has returned.
+func With(ctx context.Context, s Scope, origin protocol.Origin) (_ context.Context, end func()) {
 	s.Depth = min(origin.Depth+1, protocol.MaxDepth)
-	s.Done = ctx.Done()
+	var cancel context.CancelFunc
+	s.canceled, cancel = context.WithCancel(context.Background())
+	end = func() {
+		if ctx.Err() != nil {
+			cancel()
+		}
+	}
+
+	traced := ctx
 	if origin.TraceParent != "" {
 		carrier := propagation.MapCarrier{traceParent: origin.TraceParent, traceState: origin.TraceState}
-		ctx = propagation.TraceContext{}.Extract(ctx, carrier)
+		traced = propagation.TraceContext{}.Extract(ctx, carrier)
 	}
-	return context.WithValue(ctx, key{}, &s)
+	return context.WithValue(traced, key{}, &s), end
+}
+
+// IfCanceled calls f in a goroutine if the function that received ctx returns after its run was canceled.
+func IfCanceled(ctx context.Context, f func()) {
+	if canceled := Of(ctx).canceled; canceled != nil {
+		context.AfterFunc(canceled, f)
+	}
 }
 
 // Of returns the scope of the function that received ctx.

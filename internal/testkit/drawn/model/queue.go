@@ -103,7 +103,7 @@ func (q queue) checkCount(j *Job) []Failure {
 	limit := j.tries()
 	for _, f := range q.faultsIn(j.Submitted, q.lastStarts[j]) {
 		limit += 2
-		if f.verb == story.Cut { // each side counts its own attempts
+		if f.verb == story.Cut || f.verb == story.Freeze { // each side counts its own attempts, and a simulated freeze is a cut
 			limit += j.tries()
 		}
 	}
