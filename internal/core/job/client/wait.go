@@ -25,7 +25,9 @@ const (
 // Wait returns when a job has ended. It calls report, which may be nil, with each change it sees. It
 // fails as Tracker.Refresh does, and as runnable.BesideAncestors does.
 func (c *Client) Wait(ctx context.Context, job protocol.CID, report func(api.JobStatus)) (api.JobStatus, error) {
-	if report == nil {
+	var patience time.Duration
+	if report == nil { // only the end matters, and a long poll returns at once then
+		patience = maxPoll
 		report = func(api.JobStatus) {}
 	}
 	defer scope.Lend(ctx)()
@@ -54,7 +56,8 @@ func (c *Client) Wait(ctx context.Context, job protocol.CID, report func(api.Job
 				lifetime.Sleep(ctx, maxPoll)
 				continue
 			}
-			if final := c.longPoll(ctx, job, st, min(max(minPoll, time.Since(began)/10), maxPoll)); final != nil {
+			delay := min(max(minPoll, time.Since(began)/10), maxPoll)
+			if final := c.longPoll(ctx, job, st, delay, patience); final != nil {
 				st = statusOf(*final)
 			}
 		}
@@ -91,19 +94,19 @@ func progressed(a, b api.JobStatus) bool {
 	return countsChanged || a.State != b.State || a.Waiting != b.Waiting || a.Progress != b.Progress
 }
 
-// longPoll waits for the delay. It returns early if the first coordinator reports a result that is not
-// in the last status, and with the job's state if that is final.
-func (c *Client) longPoll(ctx context.Context, job protocol.CID, last api.JobStatus, delay time.Duration) *protocol.JobState {
+// longPoll waits for the delay, or for patience if that is longer and the first coordinator watches the job. It returns
+// early if that reports a result that is not in the last status, and with the job's state if that is final.
+func (c *Client) longPoll(ctx context.Context, job protocol.CID, last api.JobStatus, delay, patience time.Duration) *protocol.JobState {
 	deadline := time.Now().Add(delay)
 	if len(last.Stewards) > 0 {
 		first := last.Stewards[0]
 		q := &protocol.JobRef{Job: job, UntilResult: !last.Root.Defined()}
-		q.Patience = min(max(delay, longPollTrips*c.cluster.RoundTrip(first)), maxPoll)
+		q.Patience = min(max(delay, patience, longPollTrips*c.cluster.RoundTrip(first)), maxPoll)
 		switch a, err := rpc.Ask(ctx, c.cluster.Wire, first, protocol.StatusCall, q, q.Patience+cluster.StragglerWait); {
 		case err != nil || a.Status == nil || a.Status.Job != job:
 		case c.rememberIfFinal(*a.Status):
 			return a.Status
-		case a.Status.Voidable || a.Status.State == protocol.StateFinal: // the other coordinators must confirm it
+		case a.Status.Voidable || a.Status.State.Ended(): // the other coordinators must confirm it
 			deadline = time.Now().Add(minPoll)
 		case q.UntilResult && a.Status.Root.Defined():
 			return nil
