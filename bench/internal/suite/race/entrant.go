@@ -47,6 +47,8 @@ type entrant struct {
 	// prepare runs once the mesh is up. Its time and costs do not count. It may be nil.
 	prepare func(l *lap)
 
+	keeps string // what it still has after a crash, if the race is about that
+
 	optional  bool // it runs only if --rivals names it
 	reference bool // its answer is the expected one
 

@@ -2,6 +2,7 @@ package race
 
 import (
 	"cmp"
+	"fmt"
 	"math"
 	"math/rand/v2"
 	"os"
@@ -169,6 +170,9 @@ func (l *lap) run() {
 		l.absent = append(l.absent, e.name)
 		l.Note += e.name + " is not installed. "
 		return
+	}
+	if e.keeps != "" {
+		l.Note += fmt.Sprintf("After a crash, %s keeps %s. ", e.name, e.keeps)
 	}
 	l.mesh = l.startMesh()
 	if e.prepare != nil {

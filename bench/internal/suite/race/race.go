@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"os"
 	"slices"
 	"strings"
@@ -16,6 +17,7 @@ import (
 	"github.com/meshnode/meshnode/bench/internal/cluster"
 	"github.com/meshnode/meshnode/bench/internal/suite"
 	"github.com/meshnode/meshnode/node"
+	"github.com/meshnode/meshnode/node/call"
 	"github.com/meshnode/meshnode/node/dataset"
 	"github.com/meshnode/meshnode/testnet"
 )
@@ -74,6 +76,7 @@ func Main(args []string) {
 func program() *cluster.Program {
 	funcs := dataset.Funcs()
 	funcs["identity"] = node.MapFunc(identity)
+	maps.Copy(funcs, call.Funcs(durableIdentity))
 	logger := slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelError}))
 	return &cluster.Program{Name: "race", Config: node.Config{Funcs: funcs, Logger: logger}}
 }
@@ -128,7 +131,7 @@ func (o *options) canLoseProcess() bool {
 
 func allRaces() []race {
 	return slices.Concat(races, flowRaces(), loopRaces, partRaces, transferRaces(), []race{spreadRace, spreadSQLRace},
-		environmentRaces, []race{editRace})
+		environmentRaces, []race{editRace, queueRace})
 }
 
 // cases returns the races as cases of the harness.

@@ -1,0 +1,123 @@
+// Command queues times the job queues that rival durable calls. It starts the queue's server on a Unix socket, with its
+// default settings, submits jobs one by one from several clients, and prints the seconds until all have been completed.
+//
+//	queues river|asynq JOBS CLIENTS
+//
+// It is a module of its own, so that meshnode depends on neither queue.
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log"
+	"os"
+	"os/exec"
+	"os/signal"
+	"strconv"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+)
+
+const (
+	// workers is how many jobs a queue may run at once. With only a few, it would mostly wait for its server.
+	workers = 100
+	timeout = 10 * time.Minute
+	poll    = 5 * time.Millisecond
+)
+
+// queue is a running queue, whose workers add their arguments to a sum.
+type queue struct {
+	submit    func(ctx context.Context, n int) error
+	completed func(ctx context.Context) (int, error) // according to the server
+	stop      func()
+}
+
+var queues = map[string]func(ctx context.Context, dir string, clients int, sum *atomic.Int64) (*queue, error){
+	"river": startRiver,
+	"asynq": startAsynq,
+}
+
+func main() {
+	log.SetFlags(0)
+	if len(os.Args) != 4 || queues[os.Args[1]] == nil {
+		log.Fatal("usage: queues river|asynq JOBS CLIENTS")
+	}
+	jobs, err := strconv.Atoi(os.Args[2])
+	clients, err2 := strconv.Atoi(os.Args[3])
+	if err := errors.Join(err, err2); err != nil {
+		log.Fatal(err)
+	}
+	if err := run(os.Args[1], jobs, clients); err != nil {
+		log.Fatal(err)
+	}
+}
+
+func run(name string, jobs, clients int) error {
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
+	defer stop()
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	dir, err := os.MkdirTemp("/tmp", "queues-") // a socket needs a short path, which the server's user can reach
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(dir)
+
+	var sum atomic.Int64
+	q, err := queues[name](ctx, dir, clients, &sum)
+	if err != nil {
+		return err
+	}
+	defer q.stop()
+
+	began := time.Now()
+	var submitters errgroup.Group
+	submitters.SetLimit(clients)
+	for n := 1; n <= jobs; n++ {
+		submitters.Go(func() error { return q.submit(ctx, n) })
+	}
+	if err := submitters.Wait(); err != nil {
+		return err
+	}
+	want := int64(jobs) * int64(jobs+1) / 2
+	err = await(ctx, func() error {
+		if sum.Load() != want {
+			return fmt.Errorf("the sum of the jobs is %d, not %d", sum.Load(), want)
+		}
+		if n, err := q.completed(ctx); err != nil || n < jobs {
+			return errors.Join(err, fmt.Errorf("%d jobs are completed", n))
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	fmt.Println(time.Since(began).Seconds())
+	return nil
+}
+
+// await calls try until it succeeds, and otherwise returns its last error when ctx is done.
+func await(ctx context.Context, try func() error) error {
+	for {
+		err := try()
+		if err == nil || ctx.Err() != nil {
+			return err
+		}
+		time.Sleep(poll)
+	}
+}
+
+// serve starts a server, and returns the function that stops it.
+func serve(server *exec.Cmd) (stop func(), err error) {
+	if err := server.Start(); err != nil {
+		return nil, err
+	}
+	return func() {
+		_ = server.Process.Signal(syscall.SIGINT)
+		_ = server.Wait()
+	}, nil
+}
