@@ -50,7 +50,7 @@ func (w *Worker) bidKeptRoom(now time.Time, job protocol.CID, d demand) bool {
 	r.cores = d.cores
 	r.until = latest(r.until, now.Add(BidTTL+timing.MaxTrip))
 	w.reserved[id] = r
-	w.waitlist.dropTickets(func(t *ticket) bool { return t.of.job == job })
+	w.waitlist.dropJob(job)
 	return true
 }
 

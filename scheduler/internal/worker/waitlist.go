@@ -262,11 +262,12 @@ func (l *waitlist) expire(now time.Time) {
 		return
 	}
 	l.expired = now
-	l.dropTickets(func(t *ticket) bool {
-		if !t.until.After(now) && !t.woken.IsZero() {
+	l.remove(func(t *ticket) bool {
+		hasExpired := t.lease == nil && !t.until.After(now)
+		if hasExpired && !t.woken.IsZero() {
 			l.silent[t.coordinator] = true
 		}
-		return !t.until.After(now)
+		return hasExpired
 	})
 	l.forgetIdle()
 	if len(l.tickets) == 0 {
@@ -280,18 +281,29 @@ func (l *waitlist) heardFrom(coordinator peer.ID) { delete(l.silent, coordinator
 // awarded removes the ticket of the offer that an award answers.
 func (l *waitlist) awarded(from peer.ID, a *protocol.Award) {
 	l.heardFrom(from)
-	l.dropTickets(func(t *ticket) bool { // the ticket of a script stands for the tasks that the bid left out
+	for _, t := range l.ticketsOf(a.Job) {
 		ofThisOffer := t.coordinator == from && t.offer == a.Reservation
-		return ofThisOffer && (len(a.Tasks) == 0 || !t.owner.scripts)
-	})
+		isSpent := len(a.Tasks) == 0 || !t.owner.scripts // that of a script stands for the tasks that the bid left out
+		if ofThisOffer && isSpent {
+			l.drop(t)
+		}
+	}
 	if l.holder != nil && l.holder.of.job == a.Job && len(a.Tasks) > 0 {
 		l.holder = nil
 	}
 }
 
-// dropTickets removes the matching tickets of jobs.
-func (l *waitlist) dropTickets(match func(*ticket) bool) {
-	l.remove(func(t *ticket) bool { return t.lease == nil && match(t) })
+// dropJob removes the tickets of a job.
+func (l *waitlist) dropJob(job protocol.CID) {
+	for _, t := range l.ticketsOf(job) {
+		l.drop(t)
+	}
+}
+
+// ticketsOf returns the tickets of a job, without a search through a long list.
+func (l *waitlist) ticketsOf(job protocol.CID) []*ticket {
+	both := []*ticket{l.byJob[ticketKey{job, true}], l.byJob[ticketKey{job, false}]}
+	return slices.DeleteFunc(both, func(t *ticket) bool { return t == nil })
 }
 
 // Waiting reports whether the worker has tickets or seats, or may have to preempt. The caller must then call

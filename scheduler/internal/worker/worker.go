@@ -183,7 +183,7 @@ func (w *Worker) Offered(now time.Time, from peer.ID, o *protocol.Offer, missing
 			bid.Start = max(bid.Start, timing.FullWait) // the coordinator need not ask sooner, because it will be woken
 		}
 	} else if refusal != "" {
-		w.waitlist.dropTickets(func(t *ticket) bool { return t.of.job == o.Job })
+		w.waitlist.dropJob(o.Job)
 	}
 	if bid.Tasks > 0 {
 		w.reserved[reservation{from, o.Reservation}] = room{
@@ -391,7 +391,7 @@ func (w *Worker) Told(job protocol.CID, tasks ...protocol.Key) {
 
 // Drop removes the queued tasks of an ended job and stops its running ones.
 func (w *Worker) Drop(job protocol.CID) []effect.Effect {
-	w.waitlist.dropTickets(func(t *ticket) bool { return t.of.job == job })
+	w.waitlist.dropJob(job)
 	w.sizer.forget(job)
 	w.reserved.releaseKept(job)
 	return w.drop(func(x workItem) bool { return x.job == job })
