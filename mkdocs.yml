@@ -150,6 +150,7 @@ nav:
           - reference/networks.md
           - reference/upgrades.md
       - Go:
+          - reference/calls.md
           - reference/embedding.md
           - reference/pool.md
           - reference/dataset.md

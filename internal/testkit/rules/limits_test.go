@@ -176,8 +176,16 @@ var limitConstants = map[string]string{
 	"Input files that a node reads in place; it copies the others": "storage.maxInPlaceFiles",
 	"Time that the copies of an offline portable node count":       "repair.PortableGrace",
 
-	"A call in the socket protocol":           "protocol.MaxCall",
-	"A message in the socket protocol":        "-",
+	"A call in the socket protocol":                                "protocol.MaxCall",
+	"A message in the socket protocol":                             "-",
+	"Unfinished jobs that one node coordinates or runs":            "engine.maxJobs",
+	"An encoded item of a Go function":                             "protocol.MaxCall",
+	"The encoded values of one call":                               "protocol.MaxReply",
+	"The key of a call":                                            "call.maxKey",
+	"Jobs that wait for subtasks, for each slot and depth":         "worker.maxLentPerSlot",
+	"A node's own pools and maps, with their workers on that node": "callhost.maxOwn",
+	"Shared values that a node keeps decoded":                      "shared.maxBytes",
+
 	"An encoded message in a Go `pool.Queue`": "pool.MaxMessage",
 	"A result of `meshnode.cache`":            "resultcache.MaxResult resultcache.lifetime",
 
