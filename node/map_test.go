@@ -107,7 +107,12 @@ func TestMapOfAnyFunction(t *testing.T) {
 			}
 			return i, nil
 		}),
-		"infinite": MapFunc(func(_ context.Context, i int) (float64, error) { return 1 / float64(i), nil }),
+		"channel": MapFunc(func(_ context.Context, i int) (any, error) {
+			if i == 0 {
+				return make(chan int), nil
+			}
+			return "fine", nil
+		}),
 	}})
 	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 	defer cancel()
@@ -122,7 +127,7 @@ func TestMapOfAnyFunction(t *testing.T) {
 		t.Errorf("a function that fails once: %v, %v", got, err)
 	}
 	var failed *ItemError
-	_, err := Map[int, float64](ctx, n, "infinite", []int{1, 2, 0, 4}) // only the job's failed run names the item
+	_, err := Map[int, any](ctx, n, "channel", []int{1, 2, 0, 4}) // only the job's failed run names the item
 	if !errors.As(err, &failed) || failed.Index != 2 || !strings.HasPrefix(failed.Text, "encoding a value: ") {
 		t.Errorf("a value that cannot be written: %v", err)
 	}

@@ -73,7 +73,7 @@ func (c Caller) precedes(other Caller) bool {
 // AskSlot requests a slot for a call handler, under an id that must be new. A Granted effect
 // follows when a slot is free. AskSlot returns false if there are too many requests.
 func (w *Worker) AskSlot(now time.Time, id uint64, by Caller) ([]effect.Effect, bool) {
-	if !w.calls.enqueue(callSlot{id: id, by: by, cores: w.slotSize(id)}) {
+	if !w.calls.enqueue(callSlot{id: id, by: by, cores: w.leases[id].slots()}) {
 		return nil, false
 	}
 	return w.fill(now), true
@@ -82,7 +82,7 @@ func (w *Worker) AskSlot(now time.Time, id uint64, by Caller) ([]effect.Effect, 
 // TakeSlot is like AskSlot, but grants the slot at once, even if that oversubscribes the node.
 // Nothing else starts until the excess has ended.
 func (w *Worker) TakeSlot(now time.Time, id uint64, by Caller) ([]effect.Effect, bool) {
-	if !w.calls.hold(callSlot{id: id, by: by, since: now, cores: w.slotSize(id), fixed: true}) {
+	if !w.calls.hold(callSlot{id: id, by: by, since: now, cores: w.leases[id].slots(), fixed: true}) {
 		return nil, false
 	}
 	return []effect.Effect{effect.Granted{Slot: id}}, true

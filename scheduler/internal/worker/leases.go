@@ -86,10 +86,10 @@ func (w *Worker) LeaseWanted(now time.Time, id uint64, idle bool) bool {
 	})
 }
 
-// slotSize returns the number of slots that a handler takes.
-func (w *Worker) slotSize(id uint64) int {
-	if l := w.leases[id]; l != nil {
-		return l.cores
+// slots returns the number of slots that a handler takes. A handler without a lease takes one.
+func (l *lease) slots() int {
+	if l == nil {
+		return 1
 	}
-	return 1
+	return l.cores
 }
