@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"errors"
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
@@ -33,11 +34,14 @@ func New(cfg Config) (*Node, error) {
 	}
 	n := &Node{cfg: cfg}
 	n.features = &featureSet{cfg: cfg, owner: n}
-	if err := n.features.open(); err != nil {
+	if err := n.features.openCore(); err != nil {
 		return nil, err
 	}
-	n.core = n.features.core
+	n.core = n.features.core // before the features, because Config.Mounts uses n
 	n.handle = n.core.Attach(n)
+	if err := n.features.addFeatures(); err != nil {
+		return nil, errors.Join(err, n.core.Close())
+	}
 	return n, nil
 }
 

@@ -1,7 +1,6 @@
 package node
 
 import (
-	"errors"
 	"fmt"
 
 	"github.com/libp2p/go-libp2p/core/pnet"
@@ -70,19 +69,14 @@ type featureSet struct {
 	noMounts, noImages, noRankNetwork error
 }
 
-// open creates the core and its features. It starts nothing.
-func (fs *featureSet) open() (err error) {
+// openCore creates the core. It starts nothing.
+func (fs *featureSet) openCore() (err error) {
 	cfg := fs.cfg.core()
 	if err := fs.checkMachine(&cfg); err != nil {
 		return err
 	}
-	if fs.core, err = core.New(cfg); err != nil {
-		return err
-	}
-	if err := fs.addFeatures(); err != nil {
-		return errors.Join(err, fs.core.Close())
-	}
-	return nil
+	fs.core, err = core.New(cfg)
+	return err
 }
 
 // checkMachine prepares what the configuration asks of this machine. If that fails, the node has not founded a mesh yet.
