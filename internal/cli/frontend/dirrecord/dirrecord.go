@@ -115,6 +115,23 @@ func (d Dir) NoteSent(job protocol.CID, follows Follows, inputs Inputs) {
 	if len(inputs) > 0 {
 		d.save(job, sentSuffix, inputs)
 	}
+	for _, earlier := range d.Lineage(follows.jobs()) {
+		d.noteRestored(earlier, inputs)
+	}
+}
+
+// noteRestored marks the removals of a job that the user has undone with some inputs.
+func (d Dir) noteRestored(job protocol.CID, inputs Inputs) {
+	restored := Versions{}
+	for key, version := range d.Fetched(job) {
+		if _, isSent := inputs[key]; isSent && version.Removed && !version.IsAt(d.Path(key)) {
+			version.Restored = true
+			restored[key] = version
+		}
+	}
+	if len(restored) > 0 {
+		d.NoteFetched(job, restored)
+	}
 }
 
 // NoteFetched adds to the versions that have arrived from a job.

@@ -40,6 +40,10 @@ type Version struct {
 	// Succeeded means that the command is known to have succeeded. A retry of its job then returns this version too.
 	Succeeded bool
 
+	// Restored means that the user has sent the path to a later job after this removal. If it is absent again, that is the
+	// user's change.
+	Restored bool
+
 	Removed bool
 	Link    string         // the target of a link
 	Stamp   filetree.Stamp // of a regular file
@@ -56,7 +60,7 @@ func (v Version) IsAt(path string) bool {
 	info, err := os.Lstat(path)
 	switch {
 	case err != nil:
-		return v.Removed && filetree.IsAbsent(err)
+		return v.Removed && !v.Restored && filetree.IsAbsent(err)
 	case v.Removed:
 		return false
 	case v.Link != "":
