@@ -13,8 +13,9 @@ const keyedJobPrefix = "job:"
 // KeyedJob is the value of the entry that says which job has a key. It is written before the job's commit, so any node
 // that finds it can finish the submission.
 type KeyedJob struct {
-	Manifest []byte    `cbor:"1,keyasint"` // in its signed form
-	Until    time.Time `cbor:"2,keyasint"` // the job's KeepUntil
+	Manifest []byte    `cbor:"1,keyasint"`          // in its signed form
+	Until    time.Time `cbor:"2,keyasint"`          // the job's KeepUntil
+	Replaces CID       `cbor:"3,keyasint,omitzero"` // the job that it retries, if any
 }
 
 // KeyedJobName returns the name of the entry for a key. Each scope has its own keys.

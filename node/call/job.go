@@ -77,7 +77,7 @@ func (j *Job[Out]) Wait(ctx context.Context) (none Out, _ error) {
 	if st.State == protocol.StateCancelled {
 		return none, cause.WithDetail(ErrCanceled, "job "+j.ID)
 	}
-	if failed := f.core.Maps.FailedItem(ctx, st); failed != nil {
+	if failed := f.core.Maps.FailedCall(ctx, st); failed != nil {
 		return none, cause.Reword(failed, fmt.Sprintf("%s failed on node %s: %s", st.Name, f.core.Mesh.NameOf(failed.Node), failed.Text))
 	}
 
@@ -105,6 +105,8 @@ func (j *Job[Out]) Cancel(ctx context.Context) error {
 // Retry submits a job that has failed or was canceled once more, and returns the new job. That has the same item and
 // options but no delay, runs the version of the function from which j came, and takes over the key. Retry fails with
 // api.ErrNotFinished for a job that is open, and with api.ErrEnded for one that has a value.
+//
+// With a key, a second Retry of j returns the same new job. It fails with api.ErrInput if another job has the key by then.
 func (j *Job[Out]) Retry(ctx context.Context) (*Job[Out], error) {
 	f, err := j.find(ctx, false)
 	if err != nil {

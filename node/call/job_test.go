@@ -276,3 +276,39 @@ func TestRefIsFetchedOncePerNode(t *testing.T) {
 		}
 	})
 }
+
+// TestRetryReturnsOnlyItsOwnJob retries a job whose key has gone to another.
+func TestRetryReturnsOnlyItsOwnJob(t *testing.T) {
+	v1 := call.Define("f@1", func(context.Context, int) (int, error) { return 0, call.Permanent(errors.New("no")) })
+	v2 := versioned("f@2", 2)
+	simulate(t, 1, []call.Definition{v1, v2}, func(t *testing.T, ctx context.Context, net *testnet.Net) {
+		n := net.Node(0)
+		failed := func(job *call.Job[int]) *call.Job[int] {
+			if _, err := job.Wait(ctx); !errors.As(err, new(*call.Error)) {
+				t.Fatalf("waiting: %v", err)
+			}
+			return job
+		}
+		checkRefused := func(job, holder *call.Job[int]) {
+			if _, err := job.Retry(ctx); !errors.Is(err, api.ErrInput) || !strings.Contains(err.Error(), holder.ID) {
+				t.Errorf("retrying: %v, want an error that names %s", err, holder.ID)
+			}
+		}
+
+		first := failed(must(v1.Submit(ctx, n, 0, call.Key("k")))(t))
+		second := failed(must(first.Retry(ctx))(t))
+		checkRefused(v2.Job(n, first.ID), second)
+		checkRefused(first, must(second.Retry(ctx))(t))
+	})
+}
+
+func TestTimeoutIsAnErrorOfTheCall(t *testing.T) {
+	f := call.Define("f@1", func(ctx context.Context, _ int) (int, error) { return 0, nap(ctx, time.Hour) })
+	simulate(t, 1, []call.Definition{f}, func(t *testing.T, ctx context.Context, net *testnet.Net) {
+		_, err := must(f.Submit(ctx, net.Node(0), 0, call.Timeout(time.Second)))(t).Wait(ctx)
+		var failed *call.Error
+		if !errors.As(err, &failed) || !strings.Contains(failed.Text, "limit of 1s") {
+			t.Errorf("waiting: %v", err)
+		}
+	})
+}

@@ -47,7 +47,8 @@ func (p *Steps) PlanRetry(ctx context.Context, job protocol.CID, o RetryOptions)
 	if err != nil {
 		return RetryPlan{}, err
 	}
-	const hint = "for a durable Python job, call retry() on the job that meshnode.attach returns; submit any other job again"
+	const hint = "for a durable Python job, call retry() on the job that meshnode.attach returns, and for a call from Go, Job.Retry; " +
+		"submit any other job again"
 	if err := CheckCommands(st, hint); err != nil {
 		return RetryPlan{}, err
 	}

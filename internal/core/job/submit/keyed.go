@@ -21,8 +21,11 @@ import (
 // errKeyChanged reports that another submitter has written a key since it was read.
 var errKeyChanged = errors.New("the key has changed")
 
-// SubmitKeyed is like Submit, but returns the job that has the key if there is one and it is still kept. The job
-// replaced, which may be zero, does not count. After an error, a call with the same key makes no second job.
+// SubmitKeyed is like Submit, but returns the job that has the key if there is one and it is still kept. After an
+// error, a call with the same key makes no second job.
+//
+// If replaced is not zero, the new job takes the key from that one. SubmitKeyed then fails with api.ErrInput if any job
+// but the same replacement has the key.
 func (s *Service) SubmitKeyed(
 	ctx context.Context, spec api.JobSpec, key protocol.EntryName, replaced protocol.CID,
 ) (_ protocol.CID, err error) {
@@ -43,14 +46,18 @@ func (s *Service) SubmitKeyed(
 		if err != nil {
 			return "", fmt.Errorf("looking up the job's key: %w", err)
 		}
-		if job, err := s.adopt(ctx, seen, replaced); job.Defined() || err != nil {
+		job, err := s.adopt(ctx, seen, replaced)
+		if job.Defined() && replaced.Defined() && !isReplacement(seen, replaced, m.Name) {
+			return "", fmt.Errorf("%w: the key of job %s now belongs to job %s; retry that one instead", api.ErrInput, replaced, job)
+		}
+		if job.Defined() || err != nil {
 			return job, err
 		}
 		if err := prepare(); err != nil {
 			return "", err
 		}
 
-		err = s.record(ctx, key, seen, protocol.KeyedJob{Manifest: doc, Until: m.KeepUntil})
+		err = s.record(ctx, key, seen, protocol.KeyedJob{Manifest: doc, Until: m.KeepUntil, Replaces: replaced})
 		if err == nil {
 			return s.deliver(ctx, m, doc)
 		}
@@ -58,6 +65,13 @@ func (s *Service) SubmitKeyed(
 			return "", fmt.Errorf("recording the job's key: %w", err)
 		}
 	}
+}
+
+// isReplacement reports whether an entry records a job with the given name that has taken the key from replaced.
+func isReplacement(e *protocol.Entry, replaced protocol.CID, name string) bool {
+	recorded, _ := e.KeyedJob()
+	m, err := protocol.OpenManifest(recorded.Manifest)
+	return err == nil && m.Name == name && recorded.Replaces == replaced
 }
 
 // placeInputs makes sure that any node could commit a job.

@@ -148,6 +148,21 @@ func (m *Mesh) runs(ctx context.Context, st api.JobStatus) []protocol.TaskRun {
 // FailedItem returns the item on which a job has failed. It returns nil if the job has not, or if no run names
 // an item, as when the function could not start or its task timed out.
 func (m *Mesh) FailedItem(ctx context.Context, st api.JobStatus) *api.ItemError {
+	return m.blamedItem(ctx, st, itemOf)
+}
+
+// FailedCall is like FailedItem for a job of one item, which is also to blame if its task has timed out.
+func (m *Mesh) FailedCall(ctx context.Context, st api.JobStatus) *api.ItemError {
+	return m.blamedItem(ctx, st, func(r protocol.TaskRun) *protocol.FailedItem {
+		if item := itemOf(r); item != nil || r.Task.Stage != 0 || !strings.Contains(st.Error, r.Failed) {
+			return item
+		}
+		return &protocol.FailedItem{Text: r.Failed}
+	})
+}
+
+// blamedItem returns the first item that blamed finds in the last failures of a job.
+func (m *Mesh) blamedItem(ctx context.Context, st api.JobStatus, blamed func(protocol.TaskRun) *protocol.FailedItem) *api.ItemError {
 	if st.State != protocol.StateFailed {
 		return nil
 	}
@@ -164,7 +179,7 @@ func (m *Mesh) FailedItem(ctx context.Context, st api.JobStatus) *api.ItemError 
 		runs = slices.DeleteFunc(runs, func(r protocol.TaskRun) bool { return !isQuoted(r) })
 	}
 	for _, r := range runs { // in the order of tasks, and therefore of items
-		if item := itemOf(r); item != nil {
+		if item := blamed(r); item != nil {
 			return &api.ItemError{Index: item.Index, Node: r.Worker, Text: item.Text, Log: m.Jobs.Log(ctx, r)}
 		}
 	}

@@ -120,7 +120,11 @@ func Encode[T any](f Format, v T) (data []byte, err error) {
 
 // Decode decodes a value in the format's first notation.
 func Decode[T any](f Format, data []byte) (v T, err error) {
-	if err := f.decode(data, &v); err != nil {
+	err = f.decode(data, &v)
+	if err == nil && !f.Loose {
+		err = f.First.checkNumbers(data, &v)
+	}
+	if err != nil {
 		var none T
 		return none, fmt.Errorf("not a value of type %s: %w", reflect.TypeFor[T](), err)
 	}

@@ -120,3 +120,22 @@ func TestUnknownFields(t *testing.T) {
 		}
 	}
 }
+
+func TestNarrowerReceiverRoundsNothing(t *testing.T) {
+	type narrow struct {
+		X     float32 `json:",omitempty"`
+		Added int
+	}
+	for _, f := range []Format{Exact, {First: CBOR}} {
+		for x, fits := range map[int]bool{0: true, 100_000_000: true, 1 << 24: true, 1<<24 + 1: false} {
+			data, err := Marshal(f, []struct{ X int }{{x}})
+			if err != nil {
+				t.Fatal(err)
+			}
+			got, err := Unmarshal[[]narrow](f, data)
+			if (err == nil) != fits || fits && int(got[0].X) != x {
+				t.Errorf("notation %d: %d arrives as %v, %v", f.First, x, got, err)
+			}
+		}
+	}
+}
