@@ -55,7 +55,9 @@ func (fs *featureSet) stopChildren() error {
 	return nil
 }
 
-func (fs *featureSet) openWasm() (core.Feature, error) { return wasm.Feature(fs.commands.Children), nil }
+func (fs *featureSet) openWasm() (core.Feature, error) {
+	return wasm.Feature(fs.commands.Children), nil
+}
 
 func (fs *featureSet) openTables() (core.Feature, error) { return tables.Feature(), nil }
 

@@ -45,7 +45,9 @@ func CheckIPFSAddress(addr string) error { return ipfs.CheckAddress(addr) }
 func (n *Node) IPFS() (IPFSStatus, error) { return n.features.ipfs.Status() }
 
 // ConnectIPFS connects to an IPFS node. It fails with ErrInput, ErrNoIPFS and ErrNoIPFSPeer.
-func (n *Node) ConnectIPFS(ctx context.Context, addr string) error { return n.features.ipfs.Connect(ctx, addr) }
+func (n *Node) ConnectIPFS(ctx context.Context, addr string) error {
+	return n.features.ipfs.Connect(ctx, addr)
+}
 
 // PublishIPFS serves a DAG to IPFS nodes, from wherever in the mesh its blocks are. It does not pin
 // the DAG. It fails with ErrNotFound, and with ErrInput if too much would be published.
