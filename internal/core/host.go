@@ -12,8 +12,12 @@ import (
 // Host is a public node: a *node.Node or a *lite.Node. Each embeds a Handle.
 type Host interface {
 	ID() peer.ID
-	coreNode() *Node
+	wrapper
 }
+
+type wrapper interface{ coreNode() *Node }
+
+var _ wrapper = Handle{}
 
 // Handle gives a Host its unexported method, so that other public packages reach the core without an exported one.
 type Handle struct{ node *Node }

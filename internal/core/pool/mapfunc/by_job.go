@@ -154,10 +154,10 @@ func (m *Mesh) FailedItem(ctx context.Context, st api.JobStatus) *api.ItemError 
 // FailedCall is like FailedItem for a job of one item, which is also to blame if its task has timed out.
 func (m *Mesh) FailedCall(ctx context.Context, st api.JobStatus) *api.ItemError {
 	return m.blamedItem(ctx, st, func(r protocol.TaskRun) *protocol.FailedItem {
-		if item := itemOf(r); item != nil || r.Task.Stage != 0 || !strings.Contains(st.Error, r.Failed) {
+		if item := itemOf(r); item != nil || r.Task.Stage != 0 || !strings.Contains(st.Error, reasonOf(r)) {
 			return item
 		}
-		return &protocol.FailedItem{Text: r.Failed}
+		return &protocol.FailedItem{Text: reasonOf(r)}
 	})
 }
 
@@ -174,7 +174,7 @@ func (m *Mesh) blamedItem(ctx context.Context, st api.JobStatus, blamed func(pro
 	runs = slices.DeleteFunc(runs, func(r protocol.TaskRun) bool { return succeeded[r.Task] || r.Failed == "" })
 
 	// Attempts may fail in different ways, and the job's error quotes the last one.
-	isQuoted := func(r protocol.TaskRun) bool { return strings.Contains(st.Error, r.Failed) }
+	isQuoted := func(r protocol.TaskRun) bool { return strings.Contains(st.Error, reasonOf(r)) }
 	if slices.ContainsFunc(runs, isQuoted) {
 		runs = slices.DeleteFunc(runs, func(r protocol.TaskRun) bool { return !isQuoted(r) })
 	}
@@ -185,6 +185,11 @@ func (m *Mesh) blamedItem(ctx context.Context, st api.JobStatus, blamed func(pro
 	}
 	return nil
 }
+
+var taskName = regexp.MustCompile(`^map task \d+/\d+: `)
+
+// reasonOf returns why a run has failed, as the error of its job would quote it.
+func reasonOf(r protocol.TaskRun) string { return taskName.ReplaceAllString(r.Failed, "") }
 
 // releasedItemError is the form in which releases before 0.2.0 send a run's failed item: as part of
 // its error. blame still writes it for them.
