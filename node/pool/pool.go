@@ -47,8 +47,9 @@ type Pool[In, Out any] struct {
 	o    Options
 	c    *calls.Client
 
-	sender         *mapfunc.Sender[In, Out]
-	checkAncestors func(context.Context) error
+	sender  *mapfunc.Sender[In, Out]
+	core    *core.Node
+	reserve *protocol.Require // a copy of o.Reserve that is never nil
 }
 
 // New returns a pool for the function registered under name, which must have been made by
@@ -75,7 +76,7 @@ func New[In, Out any](n *node.Node, name string, o Options) (*Pool[In, Out], err
 	}
 	return &Pool[In, Out]{
 		name: name, o: o, c: c, sender: &mapfunc.Sender[In, Out]{Client: c, Format: value.OfPool, Limit: o.Limit},
-		checkAncestors: func(ctx context.Context) error { return core.Of(n).Calls.CheckAncestors(ctx, name, spec.Reserve) },
+		core: core.Of(n), reserve: &spec.Reserve,
 	}, nil
 }
 
@@ -137,7 +138,7 @@ func (p *Pool[In, Out]) send(ctx context.Context, first int, items []In, done fu
 }
 
 func (p *Pool[In, Out]) sendAll(ctx context.Context, first int, items []In, done func([]Out, []*node.ItemError, error)) {
-	if err := p.checkAncestors(ctx); err != nil {
+	if err := p.core.Calls.CheckAncestors(ctx, p.name, *p.reserve); err != nil {
 		done(nil, nil, err)
 		return
 	}
