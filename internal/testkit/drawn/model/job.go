@@ -220,7 +220,8 @@ func (m *Mesh) CheckSubmission(j *Job, accepted bool, now time.Time) []Failure {
 func (j *Job) mayBeRefused() bool {
 	mayLackCheckpoint := j.Op.Has(story.Resume)
 	hasSharedCheckpoint := j.Script.OwnCheckpoint && j.Op.Has(story.Array)
-	return mayLackCheckpoint || hasSharedCheckpoint
+	cannotFindService := j.Op.Has(story.Update) && j.Owner.Has(story.Lite) // that takes the feature of access
+	return mayLackCheckpoint || hasSharedCheckpoint || cannotFindService
 }
 
 // HasReason reports whether the messages of a command that has failed say anything, and finish their sentence.
