@@ -67,12 +67,14 @@ def build_wheel(
     requires: Iterable[str] = (),
     tag: str = "py3-none-any",
     files: Mapping[str, str] | None = None,
+    extras: Iterable[str] = (),
 ) -> None:
     """Writes a wheel of the distribution that install would create."""
     with tempfile.TemporaryDirectory() as site:
         wheel = f"Wheel-Version: 1.0\nRoot-Is-Purelib: true\nTag: {tag}\n"
         info = install(Path(site), name, version, files, requires, metadata={"WHEEL": wheel})
-        (info / "METADATA").write_text("Metadata-Version: 2.1\n" + (info / "METADATA").read_text())
+        head = "Metadata-Version: 2.1\n" + "".join(f"Provides-Extra: {extra}\n" for extra in extras)
+        (info / "METADATA").write_text(head + (info / "METADATA").read_text())
         with zipfile.ZipFile(directory / f"{name}-{version}-{tag}.whl", "w") as archive:
             for path in filter(Path.is_file, Path(site).rglob("*")):
                 archive.write(path, path.relative_to(site))

@@ -19,7 +19,7 @@ from fake_packages import build_wheel, install
 from packaging.markers import Marker
 
 from meshnode import MeshError
-from meshnode._caller import builds, conda_builds, indexes, uv_builds, worker_platforms
+from meshnode._caller import builds, conda_builds, indexes, uv_command, worker_platforms
 from meshnode._client import connection
 from meshnode._jobs import command_submit, environment, program
 from meshnode._packages import distributions, markers, package_source, wheel_tags
@@ -69,9 +69,7 @@ class TestFromMac(unittest.TestCase):
 
     def plan(self, *peers: dict[str, Any], **require: Any) -> builds.Build:
         installed = distributions.read_all([str(self.site)])
-        needs = builds.Needs(installed, None, lambda: distributions.read_requirements(f"{self.home}/locked.txt"))
-        workers = worker_platforms.among(members(*peers), require)
-        return builds.plan(needs._replace(listing=f"{self.home}/listing"), workers)
+        return builds.plan(builds.Needs(installed, None), worker_platforms.among(members(*peers), require))
 
     def test_which_workers_get_a_build(self) -> None:
         mac, server = peer("mac", "arm64", "macOS-14.5"), peer("server", "amd64")
@@ -99,9 +97,8 @@ class TestFromMac(unittest.TestCase):
             install(self.site, name, tag=FOR_MAC)
         for version in ("5.0", "6.0"):
             build_wheel(self.home, "driver", version, tag=FOR_AMD)
-        (self.home / "locked.txt").write_text("-e .\ncore==1.0\ndriver==5.0 \\\n  --hash=sha256:0\n  # via app\n")
         build = self.plan(peer("server", "amd64"))
-        self.assertEqual(sorted(map(str, build.packages.values())), ["core 1.0", "driver 5.0"])
+        self.assertEqual(sorted(map(str, build.packages.values())), ["core 1.0", "driver 6.0"])
         self.assertEqual((build.dropped, build.problems), ({"cocoa", "metal"}, []))
 
     def test_all_that_is_missing_is_named(self) -> None:
@@ -197,24 +194,15 @@ class TestFromMac(unittest.TestCase):
         os.environ["PIP_CONFIG_FILE"] = f"{self.home}/pip.conf"
         self.assertFalse(indexes.only_pip_knows("core"))
         (self.home / "uv.toml").write_text("offline = true\n")
-        with mock.patch.multiple(uv_builds, _own_program=lambda: None, program=lambda: "uv"):
+        with mock.patch.multiple(uv_command, own_program=lambda: None, program=lambda: "uv"):
             self.assertIn("core 1.0: pip has an index", self.plan(peer("server", "amd64")).explain())
 
-    def test_a_listing_decides_the_index_and_the_versions(self) -> None:
-        private = self.home / "index" / "core"
-        private.mkdir(parents=True)
-        build_wheel(private, "core", tag=FOR_AMD, requires=["driver"])
-        for version in ("5.0", "6.0"):
-            build_wheel(private, "driver", version)
-        (private / "index.html").write_text("".join(f'<a href="{p.name}"></a>' for p in private.glob("core*.whl")))
-        (self.home / "uv.toml").write_text("offline = true\n")
-        entry = '[[package]]\nname = "{}"\nversion = "{}"\nsource = {{ registry = "{}" }}\n'
-        lock = entry.format("core", "1.0", private.parent.as_uri()) + entry.format("driver", "5.0", "index/core")
-        by_path, listed = lock.replace("file://", ""), "--no-index\n-f index/core\ncore\n"
-        for listing, driver in (lock, "driver 5.0"), (by_path, "driver 5.0"), (listed, "driver 6.0"):
-            (self.home / "listing").write_text(listing)
-            build = self.plan(peer("server", "amd64"))
-            self.assertEqual((list(map(str, build.packages.values())), build.problems), (["core 1.0", driver], []))
+    def test_a_rebuilt_wheel_gets_another_download(self) -> None:
+        for text in ("first", "second"):
+            build_wheel(self.home, "core", tag=FOR_AMD, files={"core.py": text})
+            self.assertEqual(
+                Path(self.plan(peer("server", "amd64")).packages["core"].root, "core.py").read_text(), text
+            )
 
     def test_another_index_gets_another_download(self) -> None:
         self.assertEqual(self.plan(peer("server", "amd64")).problems, [])

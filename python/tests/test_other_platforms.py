@@ -57,7 +57,7 @@ class TestOtherPlatforms(MeshTest):
         self.assertEqual(output, ["2.0"])
 
     def test_package_without_a_build_names_the_cause_and_the_remedy(self) -> None:
-        for cause in ("uv, which could download a build for it, is not installed", "downloading core 2.0 failed: uv"):
+        for cause in ("uv, which could download a build for it, is not installed", "uv: error"):
             output, errors = self.run_program("os.environ['PATH'] = ''; run(versions, 'core')")
             self.assertRegex(output[0], f"^ModuleNotFoundError: .*built for {FOREIGN}.*{cause}.*install it there")
             self.assertEqual(sum("is left out" in line for line in errors), 1, errors)

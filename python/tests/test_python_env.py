@@ -107,7 +107,9 @@ class TestCommands(unittest.TestCase):
     def test_requirements_and_scripts(self) -> None:
         for version in ("1.0", "2.0"):
             build_wheel(self.home, "app", version, requires=["base"])
-        build_wheel(self.home, "base", "4.0")
+        build_wheel(
+            self.home, "base", "4.0", files={"base.py": "version = '4.0'", "base-4.0.data/data/lib/x.so": "x\n"}
+        )
         (self.home / "uv.toml").write_text("offline = true\nno-index = true\nfind-links = ['.']\n")
         (self.home / "requirements.txt").write_text("app\n")
         (self.home / "script.py").write_text(SCRIPT.format(python=">=3.9"), "utf-8-sig")
@@ -116,8 +118,9 @@ class TestCommands(unittest.TestCase):
         path = f"{self.home}/tools:{os.defpath}"
         if sys.version_info < (3, 11):  # it has no tomllib, so pip's parser is used
             (self.site / "pip").symlink_to(Path(str(importlib.import_module("pip").__file__)).parent)
-        output, _ = self.run_command("each", "--python-env", "requirements.txt", SHOW, ":::", "a", PATH=path)
-        self.assertEqual(output, "2.0 4.0\n")
+        command = f'cat "$VIRTUAL_ENV/lib/x.so"; {SHOW}'
+        output, _ = self.run_command("each", "--python-env", "requirements.txt", command, ":::", "a", PATH=path)
+        self.assertEqual(output, "x\n2.0 4.0\n")
         output, _ = self.run_command("each", "--python-env", "script.py", "python", ":::", "script.py", PATH=path)
         self.assertEqual(output, "1.0 4.0\n")
         uv_settings = {"UV_CONFIG_FILE": str(self.home / "uv.toml"), "UV_PYTHON": sys.executable}
@@ -129,6 +132,21 @@ class TestCommands(unittest.TestCase):
             "each", "--python-env", "requirements.txt", "true", ":::", "a", status=255, PATH=path
         )
         self.assertRegex(errors, "(?s)nothing-of-this-name.*uv could not install it")
+
+    def test_a_project_is_installed_by_its_own_tool_and_left_as_it_is(self) -> None:
+        for name in ("app", "base"):
+            build_wheel(self.home, name)
+        (self.home / "uv.toml").write_text("offline = true\nno-index = true\nfind-links = ['.']\n")
+        (self.home / "uv").symlink_to(uv.find_uv_bin())
+        description = "[project]\nname = 'p'\nversion = '1'\n[project.optional-dependencies]\nmore = ['app']\n"
+        write(self.home / "p" / "pyproject.toml", description + "[dependency-groups]\ndev = ['base']\n")
+        settings = {"UV_CONFIG_FILE": str(self.home / "uv.toml"), "UV_PYTHON": sys.executable, "VIRTUAL_ENV": ""}
+        words = ["submit", "--wait", "--project", "--", f"uv run --extra more {SHOW}"]
+        submit = functools.partial(self.run_command, *words, cwd="p", PATH=f"{self.home}:/nonexistent", **settings)
+        self.assertEqual((submit()[0], os.listdir(self.home / "p")), ("1.0 1.0\n", ["pyproject.toml"]))
+        for lock in ("pixi.lock", "pdm.lock", "poetry.lock"):
+            write(self.home / "p" / lock, "")
+            self.assertIn(f"can install the versions in {lock}", submit(status=1)[1])
 
     def test_files_beside_the_packages(self) -> None:
         venv = self.home / "venv"
@@ -207,15 +225,16 @@ class TestCommands(unittest.TestCase):
         install(self.site, "app", tag=foreign, files={"app.py": "", "../../../bin/tool": "foreign\n"})
         install(self.site, "meshnode", tag=foreign, files={"../../../bin/meshnode": "foreign\n"})
         files = {"app.py": "version = 'native'", "app-1.0.data/scripts/tool": "native tool\n"}
+        files.update({"app-1.0.data/data/lib/x.so": "library\n", "app-1.0.data/scripts/own": "#!python\nprint('own')"})
         build_wheel(self.home, "app", requires=["base"], tag=native, files=files)
         build_wheel(self.home, "base", "4.0")
         (self.home / "uv.toml").write_text("offline = true\nno-index = true\nfind-links = ['.']\n")
         (self.home / "uv").symlink_to(uv.find_uv_bin())
-        command = f'{SHOW}; cd "$VIRTUAL_ENV/bin" && cat tool && test ! -e meshnode'
+        command = f'{SHOW}; cd "$VIRTUAL_ENV/bin" && cat tool ../lib/x.so && ./own && test ! -e meshnode'
         output, errors = self.run_command(
             "submit", "--wait", "--python-env", "active", "--", command, PATH=f"{self.home}:{os.defpath}"
         )
-        self.assertEqual(output, "native 4.0\nnative tool\n")
+        self.assertEqual(output, "native 4.0\nnative tool\nlibrary\nown\n")
         self.assertNotIn("incomplete", errors)
 
     def test_errors(self) -> None:

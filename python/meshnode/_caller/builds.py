@@ -15,13 +15,16 @@ from typing import Any, Callable, NamedTuple
 from .._packages import distributions, interpreters, markers, wheel_tags
 from .._packages.distributions import EDITABLE, WHEEL, Distribution
 from .._packages.interpreters import VERSION, Installation, Offer
-from .._packages.markers import Requirement
 from .._packages.wheel_tags import Platform
 from .._system.output import first_few, report_once
 from ..errors import MeshError
-from . import conda_builds, downloads, uv_builds, worker_platforms
+from . import conda_builds, downloads, pylock, uv_builds, uv_command, worker_platforms
 from .downloads import UnavailableError
+from .listings import Listing, Resolution
 from .worker_platforms import Worker
+
+# The packages that the workers cannot get, by reason.
+_Failures = dict[str, list[str]]
 
 
 class Needs(NamedTuple):
@@ -29,8 +32,8 @@ class Needs(NamedTuple):
 
     installed: Mapping[str, Distribution]
     python: Offer | None  # this program's interpreter, if it can travel; see Offer.prefix
-    declared: Callable[[], Sequence[Requirement]] = list  # returns the project's requirements on all platforms
-    listing: str = ""  # see indexes
+    listing: Listing | None = None
+    wanted: Sequence[str] | None = None  # the names that a Python job asks for, if installed has only what those need
 
 
 class Build:
@@ -41,10 +44,12 @@ class Build:
         self.platform = min((worker.platform for worker in workers), default=wheel_tags.current())  # the oldest
         self.packages: dict[str, Distribution] = {}
         self.dropped: set[str] = set()  # the distributions without a build that only this machine's platform needs
+        self.unlisted: set[str] = set()  # the distributions that the listing has only for this machine's platform
         self.interpreter = ""  # the directory of a Python
         self.conda = ""  # or of a whole conda environment
         self.problems: list[str] = []  # what the workers cannot get, with the ways out
         self.lacks_packages = False  # a problem concerns more than the interpreter
+        self.defies_listing = False  # a problem is one that no worker would notice
 
     def labels(self) -> tuple[str, ...]:
         """Returns the labels of the workers' platform."""
@@ -52,17 +57,22 @@ class Build:
 
     def required_labels(self) -> tuple[str, ...]:
         """Returns the labels that a job must require. Other nodes can replace an interpreter with their own."""
-        return self.labels() if self.packages or self.dropped or self.conda else ()
+        return self.labels() if self.packages or self.left_out() or self.conda else ()
+
+    def left_out(self) -> set[str]:
+        """Returns the names of the installed distributions that the workers get no build of, and do not need."""
+        return self.dropped | self.unlisted
 
     def is_unusable(self) -> bool:
         """Reports whether packages are missing of which no worker can have its own copy."""
         # A machine like this one may have this very Python, outside its PATH.
         bare = (w.lacks_python and not w.has_unknown_python and not w.is_like_this_machine() for w in self.workers)
-        return self.lacks_packages and all(bare)
+        return self.defies_listing or (self.lacks_packages and all(bare))
 
     def apply(self, installed: Mapping[str, Distribution]) -> dict[str, Distribution]:
         """Returns the distributions to send."""
-        return {**{name: d for name, d in installed.items() if name not in self.dropped}, **self.packages}
+        left_out = self.left_out()
+        return {**{name: d for name, d in installed.items() if name not in left_out}, **self.packages}
 
     def offer(self) -> Offer | None:
         """Describes the interpreter that replaces the program's, if there is one."""
@@ -100,6 +110,8 @@ def for_mesh(needs: Needs, require: Mapping[str, Any]) -> Build:
     if "MESHNODE_INSIDE" in os.environ:  # a worker passes on what it has, and downloads nothing
         return Build()
     build = plan(needs, worker_platforms.capable(require))
+    if build.defies_listing:
+        raise MeshError(build.explain())
     if build.conda:
         conda_builds.warn_about_gpus(require)
     return build
@@ -166,32 +178,76 @@ def _unusable(needs: Needs, platform: Platform) -> list[Distribution]:
 
 
 def _add_packages(build: Build, needs: Needs) -> None:
-    platform, declared = build.platform, needs.declared()
+    try:
+        listed = needs.listing.resolve(build.platform) if needs.listing and needs.installed else Resolution()
+    except UnavailableError as e:
+        build.problems.append(f"{e}.")
+        build.defies_listing = uv_command.available()  # without uv, workers are expected to have their own packages
+    else:
+        failures: _Failures = {}
+        _add_listed(build, needs, listed, failures)
+        _add_unlisted(build, needs, listed, failures)
+        for reason, names in failures.items():
+            remedy = "Remove the package, choose a version with a wheel for that platform, or install it on the node"
+            build.problems.append(f"{first_few(names)}: {reason}. {remedy}.")
+    build.lacks_packages = bool(build.problems)
+
+
+def _add_listed(build: Build, needs: Needs, listed: Resolution, failures: _Failures) -> None:
+    """Replaces, leaves out and adds packages until they are those that the listing has for the workers."""
+    platform = build.platform
+    unusable = _unusable(needs, platform)
+    covered = sorted(d for d in needs.installed.values() if listed.covers(d) and d.name != "meshnode")
+    for own in covered:
+        entry = listed.there.get(own.name)
+        if entry is None:
+            build.unlisted.add(own.name)
+        elif own in unusable or entry != listed.here[own.name] or entry.version != own.version:
+            try:
+                build.packages[own.name] = uv_builds.wheel(own, platform, listed)
+            except UnavailableError as e:
+                failures.setdefault(str(e), []).append(f"{entry} of {listed.title}")
+                # A worker looks for a copy of its own only if it cannot run this one, and only for this version.
+                if own not in unusable or entry.version != own.version:
+                    build.defies_listing = True
+
+    try:
+        if needs.wanted is None:
+            missing = (entry for name, entry in listed.additions().items() if name not in needs.installed)
+            build.packages.update({entry.name: pylock.install(entry, platform, listed.access) for entry in missing})
+        else:
+            users = build.apply(needs.installed).values()
+            build.packages.update(uv_builds.listed_dependencies(users, platform, listed))
+    except UnavailableError as e:
+        build.problems.append(f"What {listed.title} adds on that platform: {e}.")
+        build.defies_listing = True
+
+
+def _add_unlisted(build: Build, needs: Needs, listed: Resolution, failures: _Failures) -> None:
+    """Adds builds of the same versions for the other packages, and what those need on the workers' platform."""
+    platform = build.platform
     copied = [d for d in needs.installed.values() if d.kind in (WHEEL, EDITABLE)]
     requires = {d.name: distributions.requirements(d.info) for d in copied}
-    unneeded = markers.unneeded(requires, declared, platform)
+    unneeded = markers.unneeded(requires, needs.wanted or (), platform)
 
-    failures: dict[str, list[str]] = {}  # the distributions, by reason
-    for wanted in sorted(_unusable(needs, platform)):
+    further = []
+    for name, own in requires.items():
+        if name not in unneeded and name not in listed.here:
+            further += [(other, line) for other, line in own if markers.selects(line, platform)]
+    for wanted in sorted(d for d in _unusable(needs, platform) if not listed.covers(d)):
         try:
-            build.packages[wanted.name] = uv_builds.wheel(wanted, platform, needs.listing)
+            build.packages[wanted.name] = uv_builds.wheel(wanted, platform, listed)
+            further += distributions.requirements(build.packages[wanted.name].info)
         except UnavailableError as e:
             if wanted.name in unneeded:  # the program may still import it, so a build was worth trying
                 build.dropped.add(wanted.name)
             else:
                 failures.setdefault(str(e), []).append(str(wanted))
-    for reason, names in failures.items():
-        remedy = "Remove the package, choose a version with a wheel for that platform, or install it on the node"
-        build.problems.append(f"{first_few(names)}: {reason}. {remedy}.")
 
-    kept = [declared, *(own for name, own in requires.items() if name not in unneeded)]
-    further = [(name, line) for own in kept for name, line in own if markers.selects(line, platform)]
-    further += [requirement for d in build.packages.values() for requirement in distributions.requirements(d.info)]
     try:
-        build.packages.update(uv_builds.dependencies(further, platform, needs.installed, declared, needs.listing))
+        build.packages.update(uv_builds.dependencies(further, platform, {**needs.installed, **build.packages}))
     except UnavailableError as e:
         build.problems.append(f"The dependencies on that platform: {e}. Install them on the node.")
-    build.lacks_packages = bool(build.problems)
 
 
 def _add_python(build: Build, own: Offer | None) -> None:
@@ -212,6 +268,7 @@ def _add_conda(build: Build, prefix: str) -> None:
         build.conda = conda_builds.environment(prefix, build.platform)
     except UnavailableError as e:
         build.lacks_packages = True
+        build.defies_listing = bool(conda_builds.pixi_lock(prefix))
         build.problems.append(f"{prefix}: {e}. It needs micromamba, and versions that exist for that platform.")
 
 
@@ -219,7 +276,8 @@ def interpreter(worker: Platform) -> str:
     """Returns the directory of a Python of this program's minor version for a worker: uv's, or else conda-forge's."""
     if wheel_tags.current().abi != "cp" + VERSION.replace(".", ""):
         raise UnavailableError("only the standard build of CPython can be downloaded")
-    installers = [tool.install_python for tool in (uv_builds, conda_builds) if tool.program()]
+    tools = (uv_command.program(), uv_builds.install_python), (conda_builds.program(), conda_builds.install_python)
+    installers = [install for program, install in tools if program]
     if not installers:
         raise UnavailableError("neither uv nor micromamba, which could download it, is installed")
 

@@ -8,6 +8,7 @@ import json
 import os
 import re
 import shutil
+import tempfile
 from collections.abc import Iterable, Mapping
 from typing import Any
 
@@ -44,6 +45,8 @@ def environment(prefix: str, worker: Platform) -> str:
     """Returns the directory of a worker's counterpart of a conda environment, and names the versions that differ."""
     if program() is None:
         raise UnavailableError("micromamba, which could create it for that platform, is not in PATH")
+    if lock := pixi_lock(prefix):
+        return _from_pixi(lock, os.path.basename(prefix), worker)
     own = _records(prefix)
     requested, channels = _requested(prefix, own), _channels(own)
     variants = _variants(prefix, own)
@@ -69,6 +72,34 @@ def environment(prefix: str, worker: Platform) -> str:
     if others := [f"{name} {version}" for name, version in versions.items() if version != own[name]["version"]]:
         report_once(built, f"warning: for {worker}, {what} has other versions than yours ({first_few(others)})")
     return built
+
+
+def pixi_lock(prefix: str) -> str:
+    """Returns the path of the lock that pixi has installed an environment from, or ""."""
+    project, found, _ = os.path.abspath(prefix).rpartition("/.pixi/envs/")
+    lock = os.path.join(project, "pixi.lock")
+    return lock if found and os.path.exists(lock) else ""
+
+
+def _from_pixi(lock: str, name: str, worker: Platform) -> str:
+    """Creates the environment of a name from the packages that pixi has locked for a worker's platform."""
+    if not shutil.which("pixi"):
+        raise UnavailableError("pixi, which could read pixi.lock, is not in PATH")
+    command = ["pixi", "workspace", "export", "conda-explicit-spec", "--frozen", "--environment", name]
+    with tempfile.TemporaryDirectory() as scratch:
+        try:
+            downloads.run([*command, "--platform", _platform(worker)[0], scratch], {}, os.path.dirname(lock))
+        except UnavailableError as e:
+            raise UnavailableError(f"pixi.lock cannot be followed for that platform: {e}") from None
+        exported = os.listdir(scratch)
+        if not exported:
+            raise UnavailableError("pixi.lock does not have that platform")
+
+        def fill(directory: str, final: str) -> None:
+            _create(worker, directory, final, ["--file", os.path.join(scratch, exported[0])])
+
+        packages = distributions.read_text(scratch, exported[0]) or ""
+        return os.path.join(downloads.obtain(f"the pixi environment {name}", worker, packages, fill), PREFIX)
 
 
 def warn_about_gpus(require: Mapping[str, Any]) -> None:
@@ -123,15 +154,19 @@ def _solve(worker: Platform, directory: str, arguments: list[str]) -> set[str]:
     return {package["name"] for package in answer["actions"]["LINK"]}
 
 
-def _create(worker: Platform, directory: str, final: str, arguments: list[str]) -> str:
+def _platform(worker: Platform) -> tuple[str, dict[str, str]]:
+    """Returns conda's name of a worker's platform, and the variables that describe its system."""
     arch = "64" if worker.arch == "x86_64" else worker.arch
     release = ".".join(map(str, worker.release))
     if worker.system == "glibc":
-        platform, variables = f"linux-{arch}", {"CONDA_OVERRIDE_GLIBC": release}
-    elif worker.system == "macOS":
-        platform, variables = f"osx-{arch}", {"CONDA_OVERRIDE_OSX": release}
-    else:
-        raise UnavailableError("conda has no packages for that platform")
+        return f"linux-{arch}", {"CONDA_OVERRIDE_GLIBC": release}
+    if worker.system == "macOS":
+        return f"osx-{arch}", {"CONDA_OVERRIDE_OSX": release}
+    raise UnavailableError("conda has no packages for that platform")
+
+
+def _create(worker: Platform, directory: str, final: str, arguments: list[str]) -> str:
+    platform, variables = _platform(worker)
     command = [str(program()), "create", "--yes", "--quiet", "--no-pyc", "--override-channels", "--platform", platform]
     command += ["--prefix", os.path.join(directory, PREFIX), "--relocate-prefix", os.path.join(final, PREFIX)]
-    return downloads.run([*command, *arguments], {**variables, "MAMBA_REGISTER_ENVS": "false"})
+    return downloads.run([*command, *arguments], {**variables, "MAMBA_REGISTER_ENVS": "false"}).stdout

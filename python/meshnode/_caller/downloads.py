@@ -14,7 +14,7 @@ import subprocess
 import tempfile
 import threading
 import time
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from typing import Callable
 
 from .._packages.wheel_tags import Platform
@@ -74,12 +74,25 @@ def _create(root: str, directory: str, fill: Fill) -> None:
                 raise
 
 
-def run(command: list[str], variables: Mapping[str, str]) -> str:
-    """Runs an installer, and returns its output."""
+@contextlib.contextmanager
+def clean_builds() -> Iterator[dict[str, str]]:
+    """Yields the variables with which setuptools leaves no metadata in a project that an installer builds."""
+    with tempfile.TemporaryDirectory() as scratch:
+        settings = os.path.join(scratch, "setup.cfg")
+        with open(settings, "w", encoding="utf-8") as file:
+            file.write(f"[egg_info]\negg_base = {scratch}\n[build]\nbuild_base = {scratch}/build\n")
+        yield {"DIST_EXTRA_CONFIG": os.environ.get("DIST_EXTRA_CONFIG", settings)}
+
+
+def run(
+    command: list[str], variables: Mapping[str, str], directory: str | None = None
+) -> subprocess.CompletedProcess[str]:
+    """Runs an installer, and raises UnavailableError if that fails."""
     name = os.path.basename(command[0])
     try:
         done = subprocess.run(
             command,
+            cwd=directory,
             env={**os.environ, **variables},
             stdin=subprocess.DEVNULL,
             capture_output=True,
@@ -92,4 +105,4 @@ def run(command: list[str], variables: Mapping[str, str]) -> str:
         words = [word for word in done.stderr.split() if word.isascii()]  # without the lines that it draws
         reason = " ".join(words)[:_MAX_REASON].rstrip(".") or f"exit status {done.returncode}"
         raise UnavailableError(f"{name}: {reason}")
-    return done.stdout
+    return done

@@ -16,7 +16,7 @@ from .._packages.distributions import Distribution
 from .._packages.wheel_tags import Platform
 from .._system.output import report_once
 from .._wire.link import Link, in_thread
-from . import builds, uv_builds
+from . import builds, listings, uv_builds
 from .downloads import UnavailableError
 
 
@@ -70,10 +70,15 @@ class Supplier:
             return package_source.inherited[1].ask("package_build", name, worker)  # type: ignore[no-any-return]
         installed = self._packages.catalog().installed
         try:
-            build = uv_builds.wheel(installed[name], worker)
-            found = [build, *uv_builds.dependencies(distributions.requirements(build.info), worker, installed).values()]
+            listed = self._listing.resolve(worker) if self._listing else listings.Resolution()
+            build = uv_builds.wheel(installed[name], worker, listed)
+            if listed.covers(installed[name]):
+                added = uv_builds.listed_dependencies([build], worker, listed)
+            else:
+                added = uv_builds.dependencies(distributions.requirements(build.info), worker, installed)
         except UnavailableError as e:
             return str(e)
+        found = [build, *added.values()]
         self._packages.builds.update((distribution.info, distribution) for distribution in found)
         return found
 
@@ -88,6 +93,10 @@ class Supplier:
             return [self._offer(interpreters.installation(False, builds.interpreter(worker)).read())]
         except UnavailableError as e:
             return str(e)
+
+    @functools.cached_property
+    def _listing(self) -> listings.Listing | None:
+        return listings.of_environment()
 
     @functools.cached_property
     def _own_interpreter(self) -> list[FileSet]:

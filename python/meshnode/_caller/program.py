@@ -30,7 +30,7 @@ from .._wire.frames import INLINE, NUMBER, SECONDS, VERSIONED, WARM_UP
 from .._wire.link import Link
 from .._wire.welcome import Local, Welcome
 from ..errors import MeshError
-from . import uv_builds
+from . import uv_command
 from .groups import Grouper
 from .launch import GPU_VARIABLES, command, thread_limits
 from .other_platforms import Supplier
@@ -122,7 +122,7 @@ class Program:
         files = {"worker.pyz": worker_file()}
         here = here or self.needs_here
         environment = dict(self._environment)
-        if not settings.process and uv_builds.available():  # once a process has started, it cannot move
+        if not settings.process and uv_command.available():  # once a process has started, it cannot move
             environment["MESHNODE_UV"] = "1"
         if settings.env == package_source.CALLER:
             start = command(environment, *self._supplier.offer_interpreter(settings.reserve, here))

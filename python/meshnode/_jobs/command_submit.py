@@ -6,19 +6,18 @@ files, and each worker's node puts them together.
 
 from __future__ import annotations
 
-import functools
 import json
 import os
 import sys
 from collections.abc import Container, Mapping
 from pathlib import Path
+from typing import Any
 
-from .._caller import builds, indexes, uv_builds
+from .._caller import builds, listings
 from .._client import api
 from .._packages import distributions, environments, interpreters, modules, wheel_tags
 from .._packages.distributions import EDITABLE, WHEEL, Distribution
 from .._packages.interpreters import VERSION
-from .._packages.markers import Requirement
 from .._system.output import first_few, report
 from . import command_probe, command_tree, editables
 from .command_tree import Selection
@@ -28,11 +27,7 @@ def main(directory: Path, argument: str) -> None:
     """Writes the files report, packages and interpreter into a directory. See request and report in the Go package."""
     request = json.loads(argument)
     source = request["requirements"]
-    if source:
-        target, listed = _install(source, directory)
-        sites = [target]
-    else:
-        sites, listed = modules.sites(), ""
+    sites, listing = _install(source, directory) if source else (modules.sites(), _listing(request))
     installed = distributions.read_all(sites)
     found = sorted(installed.values())
     own = interpreters.offer()
@@ -40,10 +35,8 @@ def main(directory: Path, argument: str) -> None:
         own = own._replace(prefix="")
     in_conda = bool(own and own.prefix)
 
-    declared = functools.partial(_declared, listed, request["lock"])
-    lock = os.path.join(request["lock"], indexes.LOCK) if request["lock"] else ""
     with api.at(request["node"]):
-        build = builds.for_mesh(builds.Needs(installed, own, declared, listed or lock), request["require"])
+        build = builds.for_mesh(builds.Needs(installed, own, listing), request["require"])
     build.check()
     python = build.offer()
     portable = not in_conda and not build.required_labels()
@@ -51,7 +44,7 @@ def main(directory: Path, argument: str) -> None:
         python = own
 
     if source:
-        tree = command_tree.of_target(sites[0])
+        tree = command_tree.of_prefix(sites)
     elif in_conda:
         tree = command_tree.of_conda(found)
     else:
@@ -65,6 +58,9 @@ def main(directory: Path, argument: str) -> None:
     sent = _select([d for d in sorted(build.apply(installed).values()) if not tree.includes(d)], in_conda, in_project)
     site = command_tree.BESIDE_CONDA if tree.conda and not build.conda else command_tree.SITE
     packages, replaced = _arrange(sent, site, build)
+    if not tree.conda:
+        superseded = (installed[name] for name in sorted({*build.packages, *build.unlisted} & installed.keys()))
+        replaced += [name for d in superseded for name in command_tree.files_beside(d)]
     _write_list(directory / "packages", packages)
     interpreter = interpreters.installation(False, build.interpreter) if python and not tree.conda else None
     _write_list(directory / "interpreter", interpreter.locations() if interpreter else {})
@@ -84,17 +80,17 @@ def main(directory: Path, argument: str) -> None:
     (directory / "report").write_text(json.dumps(fields))
 
 
-def _install(source: str, directory: Path) -> tuple[str, str]:
+def _install(source: str, directory: Path) -> tuple[list[str], listings.Listing | None]:
     from . import requirements  # imported late, since most environments exist already
 
-    return requirements.install(source, str(directory))
+    prefix = str(directory / "installed")
+    listed = requirements.install(source, prefix)
+    return requirements.sites(prefix), listings.Requirements(listed) if listed else None
 
 
-def _declared(listed: str, project: str) -> list[Requirement]:
-    """Returns the requirements in a file, or else in the lock of the project whose environment this is."""
-    if listed:
-        return distributions.read_requirements(listed)
-    return uv_builds.locked(project or os.path.dirname(sys.prefix))
+def _listing(request: Mapping[str, Any]) -> listings.Listing | None:
+    flags = request["selection"] or ()
+    return listings.named(request["listing"], flags) if request["listing"] else listings.of_environment(flags)
 
 
 def _adapt_conda(own: Selection, build: builds.Build, found: list[Distribution], runs: bool) -> Selection:
@@ -104,7 +100,7 @@ def _adapt_conda(own: Selection, build: builds.Build, found: list[Distribution],
     if not runs:
         report(f"warning: no worker can run all of {sys.prefix}, so they get only the packages that pip installed")
         return Selection()
-    return command_tree.of_conda(found, {*build.packages, *build.dropped})
+    return command_tree.of_conda(found, {*build.packages, *build.left_out()})
 
 
 # A distribution, and the local path of each of its files by the name that it has in site-packages.
@@ -149,18 +145,13 @@ def _arrange(sent: list[Sent], site: str, build: builds.Build) -> tuple[dict[str
     for d, files in sent:
         if d.name == "meshnode" and not wheel_tags.supports(build.platform, wheel_tags.current(), d.tags):
             replaced.append("bin/meshnode")  # the node has its own
-        for name, path in files.items():
-            if d.name not in build.packages or not command_tree.is_data(name):
-                packages[f"{d.name}/{site}/{name}"] = path
-            elif not _is_script(path):  # it names this machine's Python, and nodes adapt only the environment's copy
-                packages[f"{d.name}/{name}"] = path
-                replaced.append(name)
+        packages.update({f"{d.name}/{site}/{name}": path for name, path in files.items()})
+        if d.name in build.packages:
+            generated = {f"bin/{name}" for name in environments.scripts(d.info)}
+            beside = {name: path for name, path in command_tree.files_beside(d).items() if name not in generated}
+            packages.update({f"{d.name}/{name}": path for name, path in beside.items()})
+            replaced += beside
     return packages, replaced
-
-
-def _is_script(path: str) -> bool:
-    with open(path, "rb") as file:
-        return file.read(2) == b"#!"
 
 
 def _generated(sent: list[Sent], site: str) -> dict[str, str]:

@@ -64,11 +64,6 @@ def of_conda_build(root: str, found: list[Distribution]) -> Selection:
     return Selection(root, _files_of(root, replaced), True)
 
 
-def is_data(name: str) -> bool:
-    """Reports whether a file of a download belongs beside site-packages."""
-    return name.partition("/")[0] in _DATA
-
-
 def of_virtual_environment(found: list[Distribution]) -> Selection:
     """Selects the rest of this program's virtual environment, if it has one."""
     root = sys.prefix
@@ -80,11 +75,23 @@ def of_virtual_environment(found: list[Distribution]) -> Selection:
     return Selection(root, covered)
 
 
-def of_target(directory: str) -> Selection:
-    """Selects what an installer has put beside the modules in a directory."""
-    if not os.path.isdir(directory):
+def of_prefix(sites: list[str]) -> Selection:
+    """Selects what an installer has put beside some directories of packages."""
+    if not sites:
         return Selection()
-    return Selection(directory, [name for name in os.listdir(directory) if name not in _DATA])
+    root = prefix_of(sites[0])
+    return Selection(root, [".lock", *(os.path.relpath(site, root) for site in sites)])
+
+
+def prefix_of(site: str) -> str:
+    """Returns the directory that has bin and lib for a directory of packages."""
+    return os.path.normpath(os.path.join(site, "../../.."))
+
+
+def files_beside(distribution: Distribution) -> dict[str, str]:
+    """Returns the paths of what a distribution has installed outside its site, by their names below the prefix."""
+    prefix = prefix_of(distribution.root)
+    return {os.path.relpath(path, prefix): path for path in distributions.recorded_outside(distribution.info)}
 
 
 def _files_of(root: str, found: Iterable[Distribution]) -> list[str]:

@@ -54,10 +54,9 @@ class Environment(NamedTuple):
 
 def plan(names: list[str], packages: package_source.Source, require: Mapping[str, Any]) -> Build:
     """Returns what the workers need in place of some distributions, their dependencies and this interpreter."""
-    from .._caller import builds
+    from .._caller import builds, listings
 
-    wanted = [(name, name) for name in names]
-    needs = builds.Needs(_needed(names, packages.catalog()), interpreters.offer(), lambda: wanted)
+    needs = builds.Needs(_needed(names, packages.catalog()), interpreters.offer(), listings.of_environment(), names)
     return builds.for_mesh(needs, require)
 
 

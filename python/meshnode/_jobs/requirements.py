@@ -1,4 +1,4 @@
-"""Installs a requirements file, or the dependencies in a script's PEP 723 block, into a directory."""
+"""Installs a requirements file, or the dependencies in a script's PEP 723 block, below a new prefix."""
 
 from __future__ import annotations
 
@@ -10,9 +10,10 @@ import os
 import re
 import subprocess
 import sys
+from pathlib import Path
 from typing import Any
 
-from .._caller import uv_builds
+from .._caller import downloads, uv_command
 from ..errors import MeshError
 
 _BLOCK = re.compile(r"(?m)^# /// script$\s((?:^#(?:| .*)$\s)+)^# ///$")
@@ -27,28 +28,46 @@ _COMPARISONS = {
 }
 
 
-def install(source: str, scratch: str) -> tuple[str, str]:
-    """Returns a new directory under scratch with the packages that a file asks for, and their requirements file."""
+def install(source: str, prefix: str) -> str:
+    """Installs the packages that a file asks for below a prefix. Returns the file in a form that uv reads, or ""."""
     with open(source, encoding="utf-8-sig", errors="replace") as file:
         text = file.read()
-    target = os.path.join(scratch, "site-packages")
+    uv = uv_command.program()
     if source.endswith(".py") or text.startswith("#!") or _BLOCK.search(text):
         if not (needed := dependencies(text)):
-            return target, os.devnull
-        source = os.path.join(scratch, "requirements.txt")
-        with open(source, "w", encoding="utf-8") as file:
-            file.write("\n".join(needed))
-    if uv := uv_builds.program():
+            return ""
+        if not uv and "[tool.uv" in text:
+            raise MeshError("only uv can follow the script's settings for uv: install it")
+        if not uv:
+            source = _write(f"{prefix}.txt", "\n".join(needed))
+        elif not source.endswith(".py") or not Path(source).read_bytes().startswith(text[:1].encode()):
+            source = _write(f"{prefix}.py", text)  # uv needs that extension, and accepts no byte order mark
+
+    if uv:
         name, command = "uv", [uv, "pip", "install", "--python", sys.executable]
     elif importlib.util.find_spec("pip") is not None:
         options = ["--no-compile", "--disable-pip-version-check", "--no-input", "--no-warn-conflicts"]
+        options += ["--ignore-installed", "--no-warn-script-location"]
         name, command = "pip", [sys.executable, "-m", "pip", "install", *options]
     else:
         raise MeshError(f"installing it needs uv, or pip in {sys.executable}: install one of them")
-    command += ["--quiet", "--target", target, "--requirement", os.path.abspath(source)]
-    if subprocess.run(command, stdin=subprocess.DEVNULL).returncode != 0:
+    command += ["--quiet", "--prefix", prefix, "--requirement", os.path.abspath(source)]
+    with downloads.clean_builds() as variables:
+        done = subprocess.run(command, stdin=subprocess.DEVNULL, env={**os.environ, **variables})
+    if done.returncode != 0:
         raise MeshError(f"{name} could not install it, for the reason above")
-    return target, source
+    return source
+
+
+def sites(prefix: str) -> list[str]:
+    """Returns the directories below a prefix that have the packages. Debian's pip puts them below local."""
+    patterns = ("lib*/*/*-packages", "local/lib*/*/*-packages")
+    return sorted(str(site) for pattern in patterns for site in Path(prefix).glob(pattern))
+
+
+def _write(path: str, text: str) -> str:
+    Path(path).write_text(text, encoding="utf-8")
+    return path
 
 
 def dependencies(script: str) -> list[str]:

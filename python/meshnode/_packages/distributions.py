@@ -104,12 +104,20 @@ def requirements(info: str) -> list[tuple[str, str]]:
     return [(normalize(match[1]), match[0]) for match in _required(_metadata(info))]
 
 
-def read_requirements(path: str) -> list[tuple[str, str]]:
-    """Is like requirements for those lines of a requirements file that name a package of an index."""
-    lines = (read_text(*os.path.split(path)) or "").splitlines()
-    bare = (re.sub(r"\s(#|--|\\).*", "", line).strip() for line in lines)  # without comments and hashes
-    matches = (_REQUIREMENT.match(line) for line in bare if line[:1].isalnum() and "/" not in line)
-    return [(normalize(match[1]), match[0]) for match in matches if match]
+def mentioned(info: str) -> set[str]:
+    """Returns the names of a distribution's dependencies, on any platform and in any extra."""
+    matches = map(_REQUIREMENT.match, _headers(_metadata(info), "Requires-Dist"))
+    return {normalize(match[1]) for match in matches if match}
+
+
+def installer(info: str) -> str:
+    """Returns the name of the tool that has installed a distribution, or ""."""
+    return (read_text(info, "INSTALLER") or "").strip().partition(" ")[0]
+
+
+def is_direct(distribution: Distribution) -> bool:
+    """Reports whether a distribution was installed from a path or a URL, and not from an index."""
+    return read_text(distribution.info, "direct_url.json") is not None
 
 
 def _metadata(info: str) -> str:
@@ -241,9 +249,9 @@ def _kind(info: str, has_record: bool) -> str:
     with contextlib.suppress(ValueError, LookupError, TypeError):
         if json.loads(read_text(info, "direct_url.json") or "{}")["dir_info"]["editable"]:
             return EDITABLE
-    installer = (read_text(info, "INSTALLER") or "").strip()
-    if installer == "conda":
+    tool = installer(info)
+    if tool == "conda":
         return CONDA
-    if not has_record or installer in ("debian", "dpkg", "rpm") or is_system(info):
+    if not has_record or tool in ("debian", "dpkg", "rpm") or is_system(info):
         return SYSTEM
     return WHEEL

@@ -37,12 +37,10 @@ def selects(line: str, platform: Platform) -> bool:
     return any(name in marker for name in _variables(platform)) and applies(line, platform)
 
 
-def unneeded(
-    requires: Mapping[str, Sequence[Requirement]], declared: Sequence[Requirement], platform: Platform
-) -> set[str]:
+def unneeded(requires: Mapping[str, Sequence[Requirement]], wanted: Iterable[str], platform: Platform) -> set[str]:
     """Returns the distributions that seem to be installed only because this machine's platform needs them.
 
-    requires has the requirements of each installed distribution, and declared those of the project.
+    requires has the requirements of each installed distribution, and wanted the names that a job asks for.
     """
 
     def reached(names: Iterable[str]) -> set[str]:
@@ -51,11 +49,10 @@ def unneeded(
             found += [other for other, line in requires.get(name, ()) if other not in found and applies(line, platform)]
         return set(found)
 
-    everything = [requirement for own in (declared, *requires.values()) for requirement in own]
+    everything = [requirement for own in requires.values() for requirement in own]
     here = wheel_tags.current()
     doubtful = reached(name for name, line in everything if applies(line, here) and not applies(line, platform))
-    wanted = {name for name, line in declared if applies(line, platform)}
-    return doubtful - reached(wanted | (requires.keys() - doubtful))
+    return doubtful - reached({*wanted, *(requires.keys() - doubtful)})
 
 
 def _variables(platform: Platform) -> dict[str, str]:

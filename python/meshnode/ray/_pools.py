@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import functools
 
-from .._caller import uv_builds
+from .._caller import uv_command
 from .._caller.program import Settings
 from .._client import progress
 from .._graph.cluster import Cluster, WorkerPool
@@ -43,7 +43,7 @@ class WorkerPools:
 
     def open_extra_worker(self, group: Group, node: str) -> WorkerPool:
         """Starts one more worker for a group's tasks, which takes no slot. It raises if the node refuses it."""
-        environment = {"MESHNODE_UV": "1"} if uv_builds.available() else {}  # as for the group's other workers
+        environment = {"MESHNODE_UV": "1"} if uv_command.available() else {}  # as for the group's other workers
         reserve = {**group.reserve, "nodes": [node]}
         settings = self._settings._replace(reserve=reserve, process=True, environment=environment)
         options = {"here": group.here, "slots": self._workers}

@@ -39,6 +39,11 @@ func (s *script) command(words []string) {
 		s.usesAliases = s.usesAliases || slices.Contains(args, "expand_aliases")
 	case "uv":
 		s.uv(args)
+	case "poetry", "pdm", "pixi":
+		s.needsCommands = true
+		if target := projectEnvironment(s.current); target != "" && len(args) > 0 && args[0] == "run" {
+			s.activations = append(s.activations, activation{target: target, implied: true})
+		}
 	case "command", "type", "which", "hash", "declare":
 		s.probesModule = s.probesModule || slices.Contains(args, "module")
 	case "bash", "sh":
@@ -143,18 +148,35 @@ func (s *script) activate(args []string) {
 // uv notes the environment of "uv run": that of a script with a PEP 723 block, or else the project's.
 func (s *script) uv(args []string) {
 	s.needsCommands = true
-	if len(args) == 0 || args[0] != "run" {
+	if len(args) == 0 || (args[0] != "run" && args[0] != "sync") {
+		return
+	}
+	command := s.noteSelection(args[1:])
+	if args[0] != "run" {
 		return
 	}
 	target := projectEnvironment(s.current)
-	if at := slices.IndexFunc(args[1:], func(word string) bool { return !strings.HasPrefix(word, "-") }); at >= 0 {
-		if path := s.abs(args[1+at]); HasInlineBlock(path) {
-			target = path
-		}
+	if len(command) > 0 && HasInlineBlock(s.abs(command[0])) {
+		target = s.abs(command[0])
 	}
 	if target != "" {
 		s.activations = append(s.activations, activation{target: target, implied: true})
 	}
+}
+
+// noteSelection notes the extras and groups among uv's options, and returns the words after those options.
+func (s *script) noteSelection(words []string) []string {
+	for ; len(words) > 0 && strings.HasPrefix(words[0], "-"); words = words[1:] {
+		flag := words[0]
+		if (flag == "--extra" || flag == "--group") && len(words) > 1 {
+			words = words[1:]
+			flag += "=" + words[0]
+		}
+		if selectionFlag.MatchString(flag) && !slices.Contains(s.selection, flag) {
+			s.selection = append(s.selection, flag)
+		}
+	}
+	return words
 }
 
 // loadedBy returns the modules that a command loads.

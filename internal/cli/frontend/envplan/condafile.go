@@ -1,6 +1,7 @@
 package envplan
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -88,6 +89,9 @@ func (m machine) describedBy(file, shown string) (string, error) {
 // describes a conda environment that is missing, in which case the source is only a substitute.
 func (m machine) ownEnvironment(dir string) (string, error) {
 	own := projectEnvironment(dir)
+	if own == "" && exists(dir, PixiLock) {
+		return "", errors.New("the environment of pixi.lock does not exist yet; run pixi install")
+	}
 	at := slices.IndexFunc(condaFiles, func(name string) bool { return exists(dir, name) })
 	if at < 0 || isEnvironment(own) {
 		return own, nil

@@ -43,6 +43,8 @@ type Plan struct {
 	Project string   // the directory that --project sends
 	Shell   Shell
 	Paths   []string // the absolute paths of Source and Extra
+	// Selection has the flags with which the script asks uv for extras and groups, such as --extra=gpu.
+	Selection []string
 	// Require selects the workers for whose platform the environments must be built.
 	Require protocol.Require
 
@@ -61,7 +63,7 @@ type Shell struct {
 	OptionalModules bool // loading a missing module succeeds, because the script also runs without the command
 	SkipsBase       bool // activating conda's base does nothing
 	StandsIn        bool // the active environment replaces one that is missing
-	ReplacesUV      bool // uv run uses the active environment even if the node has uv
+	ReplacesUV      bool // uv run and its like use the active environment even if the node has that tool
 	UsesAliases     bool // the script turns on aliases, so it keeps those of a profile
 }
 
@@ -96,6 +98,7 @@ func Make(ctx context.Context, r Request) Plan {
 	p.Source, _ = p.find(r.Source, r.Dir) // sending it reports the error
 	p.Extra = slices.Clone(r.Extra)
 	p.Require = r.Require
+	p.Selection = s.selection
 	if r.Project {
 		p.Project = r.Dir
 	}
@@ -104,7 +107,7 @@ func Make(ctx context.Context, r Request) Plan {
 	}
 	p.Shell = Shell{Commands: s.needsCommands, OptionalModules: s.probesModule, ReplacesUV: r.Project}
 	p.Shell.UsesAliases = s.usesAliases
-	if r.Project && exists(r.Dir, "uv.lock") { // a Makefile may call uv too
+	if r.Project && hasLock(r.Dir) { // a Makefile may call its tool too
 		p.Shell.Commands = true
 	}
 	p.checkHelpers()

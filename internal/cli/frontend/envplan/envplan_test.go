@@ -56,6 +56,8 @@ func TestProjectFindsItsEnvironment(t *testing.T) {
 		{"p", "inline.py", "VIRTUAL_ENV=~/venv", "~/p/inline.py"},
 		{"p", "uv run inline.py", "", "~/p/inline.py"},
 		{"p", "workon venv", "WORKON_HOME=~", "~/venv"},
+		{"p", "uv run --extra x inline.py", "", "~/p/inline.py"},
+		{"p", "poetry run pytest", "VIRTUAL_ENV=~/venv", "~/p/.venv"},
 		{"p", "uv run pytest", "VIRTUAL_ENV=~/venv", "~/p/.venv"},
 		{"p", "source ~/miniforge3/bin/activate; conda activate ml", "VIRTUAL_ENV=~/venv", "~/miniforge3/envs/ml"},
 		{"p", "NAME=bio; . ./setup.sh", "", "~/other/bio"},

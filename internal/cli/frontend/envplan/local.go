@@ -15,12 +15,14 @@ const (
 	Active = "active"
 	// ProjectFile is the name of a source that describes a project, whose environment is DefaultName beside it.
 	ProjectFile, DefaultName = "pyproject.toml", ".venv"
+	// PixiLock is in a project of pixi, which installs it at PixiEnvironment there.
+	PixiLock, PixiEnvironment = "pixi.lock", ".pixi/envs/default"
 )
 
 // usualRoots are where installers put conda, below the home directory.
 var usualRoots = []string{".conda", "miniforge3", "miniconda3", "anaconda3", "mambaforge", "micromamba", ".local/share/mamba"}
 
-var declaresProject = regexp.MustCompile(`(?m)^\[(project|tool\.uv\.workspace)\]`)
+var declaresProject = regexp.MustCompile(`(?m)^\[(project|tool\.uv\.workspace|tool\.poetry)\]`)
 
 // IsConda reports whether a directory is a conda environment.
 func IsConda(prefix string) bool { return prefix != "" && exists(prefix, "conda-meta") }
@@ -62,6 +64,9 @@ func HasInlineBlock(path string) bool { return inlineBlock.Match(readHead(path))
 // projectEnvironment returns the source of a directory's own environment, or "".
 func projectEnvironment(dir string) string {
 	if prefix := filepath.Join(dir, DefaultName); isEnvironment(prefix) {
+		return prefix
+	}
+	if prefix := filepath.Join(dir, PixiEnvironment); IsConda(prefix) {
 		return prefix
 	}
 	if file := filepath.Join(dir, ProjectFile); declaresProject.Match(readHead(file)) {
@@ -144,4 +149,9 @@ func (m machine) named(name string) (prefixes []string) {
 	registered, _ := os.ReadFile(filepath.Join(m.getenv("HOME"), ".conda", "environments.txt")) // it is optional
 	prefixes = slices.Concat(prefixes, m.active(), strings.Split(string(registered), "\n"))
 	return slices.DeleteFunc(prefixes, func(prefix string) bool { return !filepath.IsAbs(prefix) || filepath.Base(prefix) != name })
+}
+
+func hasLock(dir string) bool {
+	locks := []string{"uv.lock", "poetry.lock", "pdm.lock", PixiLock}
+	return slices.ContainsFunc(locks, func(name string) bool { return exists(dir, name) })
 }

@@ -4,7 +4,7 @@
 _mn_install() {
     _mn_new=$(mkdir -p "${MESHNODE_SHELL%/*}" && mktemp -d "$MESHNODE_SHELL.XXXXXX") && mkdir "$_mn_new/bin" || return
     printf %s "$_mn_library" >"$_mn_new/shell.sh" && printf %s "$_mn_sourcer" >"$_mn_new/source.sh" || return
-    for _mn_name in conda mamba micromamba module ml uv source activate deactivate workon; do
+    for _mn_name in conda mamba micromamba module ml uv poetry pdm pixi source activate deactivate workon; do
         # shellcheck disable=SC2016 # the command expands them
         printf '#!/bin/sh\n. "${0%%/*}/../shell.sh"\n_mn_as_program %s "$@"\n' "$_mn_name" >"$_mn_new/bin/$_mn_name" || return
     done

@@ -25,6 +25,7 @@ func newNode(t *testing.T) node {
 		"job/stale/bin/activate": "VIRTUAL_ENV=/nonexistent", "job/own/bin/activate": "VIRTUAL_ENV=$PWD/own PATH=$PWD/own/bin:$PATH",
 		"job/etc/profile.d/site.sh": `module() { [ "$2" = python/3 ] && PATH=$PWD/own/bin:$PATH; }; export -f module`,
 		"job/.bashrc":               "alias python='echo alias'; export BASH_ENV=/dev/null",
+		"job/pyproject.toml":        "[tool.pdm.scripts]\ntest.cmd = 'x'\n[tool.pixi.tasks.true]\n[tool.pixi.dependencies]\npython = '*'\n",
 		"job/own/bin/python":        "#!/bin/sh\necho own\n",
 		"job/etc/profile.d/real.sh": `module() { echo real "$@"; }; conda() { [ "$2" = theirs ] && echo real "$@"; }`,
 	}
@@ -105,6 +106,10 @@ func TestScripts(t *testing.T) {
 		{venv, bash + "source .venv/bin/activate; python; deactivate; cd own; . ../.venv/bin/activate; . ~/p/.venv/bin/activate", "venv", ""},
 		{venv, bash + "uv sync; uv run --frozen x.py 1; uv run -m y; uv run --extra z python", "venv x.py 1 venv -m y venv", ""},
 		{venv, lax + "workon .venv; python; workon other; python", "venv", "other is not in this task"},
+		{venv, bash + "poetry install; poetry run python 1; pdm run x.py; pixi run --frozen python", "venv 1 venv x.py venv", ""},
+		{venv, bash + "cd own; pdm run test", "", "only pdm can run the project's task test"},
+		{venv, bash + "pixi run true", "", "only pixi can run the project's task true"},
+		{venv, bash + "pixi run -e other python", "", "pixi run -e is not supported"},
 		{venv, bash + "uv run --with x python", "", "uv run --with"},
 		{venv, lax + "source other/bin/activate; python", "", "other is not in this task"},
 		{venv, lax + "source stale/bin/activate; python", "", "/nonexistent is not in this task"},

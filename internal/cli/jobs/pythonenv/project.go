@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -20,41 +21,35 @@ import (
 )
 
 const (
-	uvLock = "uv.lock"
 	// lockPoll is how often a command checks whether another has finished installing.
 	lockPoll = 50 * time.Millisecond
 	// quietPolls is the number of those checks after which it says that it waits.
 	quietPolls = 40
 )
 
-// installProject brings an environment in the user's cache up to date with a project, and returns its Python.
-func installProject(ctx context.Context, project string, stderr io.Writer) (string, error) {
+// installProject has a project's own tool provide its environment, and returns that as parts. A new environment
+// is made in the user's cache. Selection has uv's flags for further extras and groups.
+func installProject(ctx context.Context, project string, selection []string, stderr io.Writer) (parts, error) {
 	cache, err := os.UserCacheDir()
 	if err != nil {
-		return "", err
+		return parts{}, err
 	}
 	prefix := filepath.Join(cache, "meshnode", "projects", fmt.Sprintf("%x", sha256.Sum256([]byte(project)))[:16])
 	if err := os.MkdirAll(filepath.Dir(prefix), 0o700); err != nil {
-		return "", err
+		return parts{}, err
 	}
 	lock, err := lockProject(ctx, prefix+".lock", stderr)
 	if err != nil {
-		return "", err
+		return parts{}, err
 	}
 	defer lock.Close()
-	i := installer{project: project, prefix: prefix, stderr: stderr}
-	switch _, noUV := exec.LookPath("uv"); {
-	case noUV == nil:
-		err = i.run(ctx, "uv", "sync", "--quiet")
-	case exists(filepath.Join(project, uvLock)):
-		err = errors.New("only uv can install the versions in uv.lock; install uv, or activate an environment that has them")
-	default:
-		err = i.withPip(ctx)
+
+	i := &installer{project: project, prefix: prefix, selection: selection, stderr: stderr}
+	if err := i.install(ctx); err != nil {
+		return parts{}, err
 	}
-	if err != nil {
-		return "", err
-	}
-	return pyrun.Interpreter(prefix)
+	python, err := pyrun.Interpreter(i.prefix)
+	return parts{interpreter: python, project: project, listing: i.listing, selection: i.selection}, err
 }
 
 // lockProject waits until no other command installs a project. It has no timeout, because two installers would
@@ -74,18 +69,21 @@ func lockProject(ctx context.Context, path string, stderr io.Writer) (*os.File, 
 	}
 }
 
-// preferUV replaces a project's script that has a PEP 723 block with the environment that uv keeps for it.
-func (s *sender) preferUV(ctx context.Context, source string) (string, error) {
-	if _, noUV := exec.LookPath("uv"); noUV != nil || s.project == "" || !envplan.HasInlineBlock(source) {
-		return source, nil
+// preferUV returns the environment that uv keeps for a project's script that has a PEP 723 block, or "".
+func (s *sender) preferUV(ctx context.Context, script string) (string, error) {
+	if !isInstalled("uv") || s.project == "" || !envplan.HasInlineBlock(script) {
+		return "", nil
 	}
-	sync := exec.CommandContext(ctx, "uv", "sync", "--quiet", "--script", source)
+	sync := exec.CommandContext(ctx, "uv", "sync", "--quiet", "--script", script)
+	if exists(script + ".lock") {
+		sync.Args = append(sync.Args, "--frozen")
+	}
 	sync.Env = uvEnviron()
 	sync.Stderr = s.stderr
 	if err := sync.Run(); err != nil {
 		return "", fmt.Errorf("uv could not install its dependencies: %w", err)
 	}
-	find := exec.CommandContext(ctx, "uv", "python", "find", "--script", source)
+	find := exec.CommandContext(ctx, "uv", "python", "find", "--script", script)
 	find.Env = uvEnviron()
 	find.Stderr = s.stderr
 	python, err := find.Output()
@@ -95,59 +93,24 @@ func (s *sender) preferUV(ctx context.Context, source string) (string, error) {
 	return filepath.Dir(filepath.Dir(strings.TrimSpace(string(python)))), nil
 }
 
-// uvEnviron returns this process's variables. Unless they say otherwise, uv downloads no interpreter.
-func uvEnviron() []string { return append([]string{"UV_PYTHON_DOWNLOADS=manual"}, os.Environ()...) }
-
-// installer runs the commands that install a project into an environment.
-type installer struct {
-	project, prefix string
-	stderr          io.Writer
-}
-
-func (i installer) command(ctx context.Context, program string, args ...string) *exec.Cmd {
-	cmd := exec.CommandContext(ctx, program, args...)
-	cmd.Dir = i.project
-	cmd.Env = append(uvEnviron(), "PWD="+i.project, "UV_PROJECT_ENVIRONMENT="+i.prefix, "VIRTUAL_ENV="+i.prefix)
-	cmd.Stdout, cmd.Stderr = i.stderr, i.stderr
-	return cmd
-}
-
-func (i installer) run(ctx context.Context, program string, args ...string) error {
-	if err := i.command(ctx, program, args...).Run(); err != nil {
-		return fmt.Errorf("%s could not install the project: %w", filepath.Base(program), err)
-	}
-	return nil
-}
-
-// withPip installs the project again whenever its description has changed.
-func (i installer) withPip(ctx context.Context) error {
-	description, installed := filepath.Join(i.project, envplan.ProjectFile), i.prefix+".toml"
-	python := filepath.Join(i.prefix, "bin", "python3")
-	if disk.SameContent(description, installed) && exists(python) {
-		return nil
-	}
-	text, err := os.ReadFile(description)
-	if err != nil {
-		return err
-	}
-	_ = os.Remove(installed) // it usually does not exist
-	if err := i.run(ctx, "python3", "-m", "venv", "--clear", i.prefix); err != nil {
-		return err
-	}
-	if err := i.run(ctx, python, "-m", "pip", "install", "--quiet", "--disable-pip-version-check", "--no-input", "--editable", "."); err != nil {
-		return err
-	}
-	return disk.ReplaceFile(installed, text, false)
-}
-
-// checkLock warns if "uv run" would first change the project's own environment, as a task cannot.
+// checkLock warns if "uv run" or "pixi run" would first change the project's own environment, as a task cannot.
 func (s *sender) checkLock(ctx context.Context, prefix string) {
-	const outdated = 1 // uv's status; 2 means that it could not tell
-	if prefix != filepath.Join(s.project, envplan.DefaultName) || !exists(filepath.Join(s.project, uvLock)) {
-		return
+	switch {
+	case prefix == filepath.Join(s.project, envplan.PixiEnvironment):
+		if isNewer(filepath.Join(s.project, envplan.PixiLock), filepath.Join(prefix, "conda-meta", "pixi")) {
+			s.warnf("%s is newer than its environment, which is sent as it is; run pixi install first", envplan.PixiLock)
+		}
+	case prefix == filepath.Join(s.project, envplan.DefaultName) && exists(filepath.Join(s.project, uvLock)):
+		i := installer{project: s.project, prefix: prefix}
+		if i.isOutdated(ctx, slices.Concat([]string{"sync", "--check", "--inexact", "--no-dev"}, s.selection)) {
+			s.warnf("%s lacks what %s or %s asks for, and is sent as it is; run %s first", envplan.DefaultName,
+				envplan.ProjectFile, uvLock, strings.Join(append([]string{"uv sync"}, s.selection...), " "))
+		}
 	}
-	check := installer{project: s.project, prefix: prefix}.command(ctx, "uv", "sync", "--check", "--inexact", "--no-dev", "--offline")
-	if failed, ok := errors.AsType[*exec.ExitError](check.Run()); ok && failed.ExitCode() == outdated {
-		s.warnf("%s lacks what %s or %s asks for, and is sent as it is; run uv sync first", envplan.DefaultName, envplan.ProjectFile, uvLock)
-	}
+}
+
+func isNewer(path, other string) bool {
+	a, errA := os.Stat(path)
+	b, errB := os.Stat(other)
+	return errA == nil && errB == nil && a.ModTime().After(b.ModTime())
 }

@@ -11,7 +11,8 @@ func TestUVDownloadsNoInterpreterUnasked(t *testing.T) {
 	dir := t.TempDir()
 	script := filepath.Join(dir, "script.py")
 	for path, text := range map[string]string{
-		filepath.Join(dir, "uv"): "#!/bin/sh\necho $UV_PYTHON_DOWNLOADS >&2; exit 1\n", script: "# /// script\n# ///\n",
+		filepath.Join(dir, "uv"): "#!/bin/sh\necho $UV_PYTHON_DOWNLOADS >&2; exit 2\n", script: "# /// script\n# ///\n",
+		filepath.Join(dir, "uv.lock"): "",
 	} {
 		if err := os.WriteFile(path, []byte(text), 0o755); err != nil {
 			t.Fatal(err)
@@ -26,7 +27,7 @@ func TestUVDownloadsNoInterpreterUnasked(t *testing.T) {
 			os.Unsetenv("UV_PYTHON_DOWNLOADS")
 		}
 		var got strings.Builder
-		_, projectErr := installProject(t.Context(), dir, &got)
+		_, projectErr := installProject(t.Context(), dir, nil, &got)
 		_, scriptErr := (&sender{project: dir, stderr: &got}).preferUV(t.Context(), script)
 		if got.String() != want+want || projectErr == nil || scriptErr == nil {
 			t.Errorf("with %q, uv saw %q (%v, %v), want %q twice", setting, got.String(), projectErr, scriptErr, want)

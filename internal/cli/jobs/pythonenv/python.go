@@ -22,10 +22,11 @@ type request struct {
 	Node    string           `json:"node"`    // its directory
 	Require protocol.Require `json:"require"` // selects the workers whose platform counts
 
-	Requirements string `json:"requirements"`
-	Project      string `json:"project"` // see envplan.Plan
-	Lock         string `json:"lock"`    // the directory of uv.lock, unless it is beside the environment
-	Conda        string `json:"conda"`   // the environment that command_conda is asked about
+	Requirements string   `json:"requirements"`
+	Project      string   `json:"project"` // see envplan.Plan
+	Listing      string   `json:"listing"` // see parts
+	Selection    []string `json:"selection"`
+	Conda        string   `json:"conda"` // the environment that command_conda is asked about
 }
 
 // report is what command_submit has found. Two lists of files come with it: packages and interpreter.
@@ -50,10 +51,13 @@ type report struct {
 
 // sendPython sends the environment of an interpreter.
 func (s *sender) sendPython(ctx context.Context, parts parts) error {
-	q := request{Requirements: parts.requirements, Project: s.project, Lock: parts.project}
+	q := request{Requirements: parts.requirements, Project: s.project, Listing: parts.listing, Selection: parts.selection}
 	r, err := s.survey(ctx, parts.interpreter, "meshnode._jobs.command_submit", q)
 	if err != nil {
 		return err
+	}
+	if s.project != "" {
+		s.checkLock(ctx, r.Prefix)
 	}
 	s.launcher.Sites = r.Sites
 	origin, temporary := cmp.Or(parts.requirements, r.Prefix, parts.interpreter), parts.requirements != ""
@@ -82,8 +86,6 @@ func (s *sender) addVirtual(ctx context.Context, parts parts, r report, tree env
 	virtual := launcher.Environment{Variable: envspec.VirtualVar, Path: r.Prefix}
 	if parts.project != "" {
 		virtual.Path = filepath.Join(parts.project, envplan.DefaultName)
-	} else if s.project != "" {
-		s.checkLock(ctx, r.Prefix)
 	}
 	s.launcher.Environments = append(s.launcher.Environments, virtual)
 	s.spec.Virtual = &envspec.Virtual{Tree: tree, Probe: r.Probe, Candidates: r.Candidates}

@@ -7,6 +7,7 @@
 package pythonenv
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -56,11 +57,12 @@ type Env struct {
 // sender stores the parts of one Env.
 type sender struct {
 	*Env
-	node    *localapi.Client
-	nodeDir string
-	require protocol.Require // see envplan.Plan
-	project string           // see envplan.Plan
-	stderr  io.Writer
+	node      *localapi.Client
+	nodeDir   string
+	require   protocol.Require // see envplan.Plan
+	project   string           // see envplan.Plan
+	selection []string         // see envplan.Plan
+	stderr    io.Writer
 }
 
 // Prepare stores the environments of a plan on the local node, which keeps them until ctx is done or
@@ -70,7 +72,7 @@ func Prepare(ctx context.Context, home config.Home, plan envplan.Plan, stderr io
 	if !launcher.IsNeeded(plan) {
 		return nil, nil
 	}
-	s := &sender{Env: &Env{}, require: plan.Require, project: plan.Project, stderr: stderr}
+	s := &sender{Env: &Env{}, require: plan.Require, project: plan.Project, selection: plan.Selection, stderr: stderr}
 	if s.launcher, err = launcher.New(plan.Shell); err != nil {
 		return nil, err
 	}
@@ -111,18 +113,25 @@ func (s *sender) send(ctx context.Context, plan envplan.Plan) error {
 	if err != nil {
 		return clierr.WithHint(fmt.Errorf("--python-env: %w", err), "pass "+sources)
 	}
-	if source, err = s.preferUV(ctx, source); err != nil {
+	ofScript, err := s.preferUV(ctx, source)
+	if err != nil {
 		return fmt.Errorf("--python-env %s: %w", plan.Source, err)
 	}
-	parts, err := resolve(source)
+	parts, err := resolve(cmp.Or(ofScript, source))
 	if err != nil {
 		return clierr.WithHint(fmt.Errorf("--python-env: %w", err), "pass "+sources)
 	}
+	if ofScript != "" {
+		parts.listing = source
+	} else {
+		parts.selection = s.selection
+	}
+
 	if parts.tools != "" {
 		err = s.sendWhole(ctx, parts.tools, envspec.CondaVar)
 	}
 	if err == nil && parts.project != "" {
-		parts.interpreter, err = installProject(ctx, parts.project, s.stderr)
+		parts, err = installProject(ctx, parts.project, s.selection, s.stderr)
 	}
 	if err == nil && parts.interpreter != "" {
 		err = s.sendPython(ctx, parts)

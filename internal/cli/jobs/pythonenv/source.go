@@ -14,6 +14,9 @@ type parts struct {
 	interpreter  string
 	project      string // the directory of a pyproject.toml, whose environment is yet to be made
 	requirements string // a file to install for the interpreter, in place of its own packages
+
+	listing   string   // the file that the interpreter's packages were installed from, if that is known
+	selection []string // uv's flags for the extras and groups of that file
 }
 
 func resolve(source string) (p parts, err error) {

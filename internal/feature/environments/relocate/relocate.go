@@ -210,16 +210,33 @@ func (m *Move) patch(w io.Writer, data []byte) {
 	}
 }
 
-// replace copies a text with the new path, except where the old one only starts a longer name.
+// replace copies a text with the new path, except where the old one is only a part of another.
 func (m *Move) replace(w io.Writer, text []byte) {
-	for text = m.copyUntilPath(w, text); len(text) > 0; text = m.copyUntilPath(w, text) {
-		text = text[len(m.From):]
-		if len(text) > 0 && continuesName(text[0]) {
+	for rest := m.copyUntilPath(w, text); len(rest) > 0; rest = m.copyUntilPath(w, rest) {
+		before := text[:len(text)-len(rest)]
+		rest = rest[len(m.From):]
+		startsLongerName := len(rest) > 0 && continuesName(rest[0])
+		if startsLongerName || endsInPath(before) {
 			fmt.Fprint(w, m.From)
 		} else {
 			fmt.Fprint(w, m.To)
 		}
 	}
+}
+
+// endsInPath reports whether a slash after a text would continue a path, as after /usr, lib or $HOME. It would start
+// one after an option such as -I, and in ${PREFIX:-/env}.
+func endsInPath(text []byte) bool {
+	start := len(text)
+	for start > 0 && continuesName(text[start-1]) {
+		start--
+	}
+	if start == len(text) {
+		return false
+	}
+	isElement := start > 0 && text[start-1] == '/'
+	isEscape := start > 0 && text[start-1] == '\\' && start == len(text)-1 // such as \n in a string
+	return isElement || (text[start] != '-' && !isEscape)
 }
 
 func continuesName(c byte) bool {

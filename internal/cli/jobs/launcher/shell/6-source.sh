@@ -44,6 +44,7 @@ _mn_as_program() {
     conda | mamba | micromamba) _mn_conda "$_mn_command" "$@" ;;
     module | ml) "_mn_$_mn_command" "$@" ;;
     uv) _mn_is_program=false && _mn_uv "$@" ;;
+    poetry | pdm | pixi) _mn_is_program=false && _mn_project_tool "$_mn_command" "$@" ;;
     activate | workon) _mn_tool=conda && _mn_conda_activate "$@" ;;
     source)
         _mn_before_source "$@"
