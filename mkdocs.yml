@@ -95,6 +95,7 @@ nav:
           - recipes/bucket.md
           - recipes/image.md
           - recipes/pytest.md
+          - recipes/make.md
           - recipes/nightly.md
           - recipes/postgres.md
       - Other frameworks:

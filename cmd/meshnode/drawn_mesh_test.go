@@ -23,6 +23,7 @@ import (
 	"github.com/meshnode/meshnode/internal/testkit/drawn"
 	"github.com/meshnode/meshnode/internal/testkit/drawn/model"
 	"github.com/meshnode/meshnode/internal/testkit/drawn/play"
+	"github.com/meshnode/meshnode/internal/testkit/drawn/program"
 	"github.com/meshnode/meshnode/internal/testkit/drawn/story"
 	"github.com/meshnode/meshnode/internal/testkit/needs"
 	"github.com/meshnode/meshnode/node"
@@ -164,6 +165,7 @@ func (s *simulation) Run(ctx context.Context, c play.Command) play.Reply {
 	root := newRoot(a)
 	root.SetArgs(append([]string{"--dir", s.Place(c.Node).NodeDir}, c.Args...))
 	root.SetOut(&stdout)
+	root.SetIn(strings.NewReader(program.Input))
 
 	from, _ := s.stderr.Seek(0, io.SeekCurrent) // a regular file can seek
 	status := a.execute(ctx, root)

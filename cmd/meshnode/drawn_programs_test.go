@@ -77,7 +77,7 @@ func (s *simulatedPrograms) runShell(ctx context.Context, i int, text string, st
 	}
 
 	p := program.Process{
-		Files: tickingDir{dir}, Index: cmp.Or(getenv(program.IndexVariable), words[2], "0"),
+		Stdin: string(process.Stdin), Files: tickingDir{dir}, Index: cmp.Or(getenv(program.IndexVariable), words[2], "0"),
 		Getenv: getenv, Stdout: stdout, Stderr: process.Stderr,
 	}
 	return s.run(ctx, i, getenv("MESHNODE_JOB"), script, p, process.HasPort)

@@ -18,6 +18,7 @@ import (
 	"github.com/meshnode/meshnode/internal/feature/sandbox"
 	"github.com/meshnode/meshnode/internal/testkit/drawn"
 	"github.com/meshnode/meshnode/internal/testkit/drawn/play"
+	"github.com/meshnode/meshnode/internal/testkit/drawn/program"
 	"github.com/meshnode/meshnode/internal/testkit/drawn/story"
 	"github.com/meshnode/meshnode/internal/testkit/needs"
 )
@@ -143,6 +144,9 @@ func (d *processes) Run(ctx context.Context, c play.Command) play.Reply {
 	cmd.Env = append([]string{"PATH=" + os.Getenv("PATH"), "HOME=" + place.Home, "TMPDIR=" + os.TempDir()}, c.Env...)
 
 	var stdout, stderr strings.Builder
+	if slices.Contains(c.Args, play.StdinFlag) {
+		cmd.Stdin = strings.NewReader(program.Input)
+	}
 	cmd.Stdout = &stdout
 	cmd.Stderr = &stderr
 	if err := cmd.Run(); cmd.ProcessState == nil {

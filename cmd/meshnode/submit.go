@@ -22,7 +22,7 @@ import (
 // script. Scripts often have flags of their own with the other names, such as --name or --file.
 var oftenMisplaced = []string{
 	"after", "after-any", "after-failure", "array", "cpus", "cron", "dry-run", "gpu-memory", "gpus", "memory",
-	"mount", "nodes", "on", "project", "python-env", "replicas", "return", "secret", "wait", "workdir",
+	"mount", "nodes", "on", "project", "python-env", "replicas", "return", "secret", "stdin", "wait", "workdir",
 }
 
 // submitFlags binds the flags of submit and shell to their options. The rules for those are in package pipeline.
@@ -89,6 +89,7 @@ func (o *submitFlags) register(cmd *cobra.Command) {
 	projectFlags(f, projectMode{&o.Project, &o.ProjectAll}, &o.AllowLarge)
 	f.StringArrayVar(&o.Files, "file", nil, fileUsage)
 	f.StringArrayVar(&o.Returns, "return", nil, "bring back this `PATH`: a file, directory or pattern, or . for all changes; may be repeated")
+	f.BoolVar(&o.Stdin, "stdin", false, "read standard input to its end, and give it to every run of the script")
 	f.StringVar(&o.Workdir, "workdir", "", workdirUsage)
 	f.StringArrayVar(&o.on, "on", nil, "use only this `NODE`, by name or ID; may be repeated")
 	f.StringVar(&o.Array, "array", "", "run a task for each of the `INDEXES`, such as 1-100, 0-90:10 or 1,5,7; {} in --return is its index")
@@ -169,7 +170,7 @@ func (o *submitFlags) submit(ctx context.Context, x *invocation) error {
 		defer img.Close()
 		steps.Image = img
 	}
-	out := batch.Output{Wait: o.Wait, JSON: o.JSON, Parsable: o.parsable, Stdout: x.out, Stderr: os.Stderr}
+	out := batch.Output{Wait: o.Wait, JSON: o.JSON, Parsable: o.parsable, Stdin: x.cmd.InOrStdin(), Stdout: x.out, Stderr: os.Stderr}
 	return batch.Submit(ctx, x.Home, x.node, steps, o.checked, out)
 }
 

@@ -4,8 +4,10 @@ MESHNODE_TEST_LONG=1 adds more random queries, and a group by that is larger tha
 """
 
 import contextlib
+import io
 import json
 import os
+import re
 import subprocess
 import sys
 import tempfile
@@ -191,6 +193,14 @@ class TestQueries(QueryTest):
         os.symlink("o.csv", "link.csv")
         meshnode.sql("SELECT 1 AS a").write("link.csv")
         self.assertEqual((Path("o.csv").read_text(), os.stat("o.csv").st_mode & 0o777), ("a\n1\n", 0o600))
+
+    def test_a_guess_between_day_and_month_is_named(self):
+        Path("dates.csv").write_text("clear,unclear\n13/04/2026,03/04/2026\n")
+        with contextlib.redirect_stderr(io.StringIO()) as printed:
+            meshnode.sql("FROM 'dates.csv'").fetchall()
+        self.assertEqual(
+            re.findall(r"dates of (\w+) are read as (\S+),", printed.getvalue()), [("unclear", "%d/%m/%Y")]
+        )
 
     def test_errors(self):
         Path("bad.csv").write_text("a,b\n" + "1,2\n" * 30000 + "x,3\n")

@@ -99,6 +99,18 @@ class KnobsTest(MeshTest):
 
 
 class TestVersions(KnobsTest):
+    def test_a_new_pool_gets_the_precision_of_decimal(self) -> None:
+        output, _ = self.run_program("""
+            import decimal
+            def digits():
+                return len(str(decimal.Decimal(1) / 3)) - 2
+            decimal.getcontext().prec = 50
+            with meshnode.Pool(1) as pool:
+                decimal.getcontext().prec = 5
+                print(pool.apply(digits))
+        """)
+        self.assertEqual(output, ["50"])
+
     def test_each_change_reaches_an_open_executor(self) -> None:
         self.expect(
             """

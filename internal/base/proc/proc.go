@@ -23,6 +23,7 @@ const Tick = 10 * time.Millisecond
 // Process is the state of a process.
 type Process struct {
 	PID, Parent, Group int
+	Name               string // of its program, abbreviated
 	Zombie             bool
 	Stopped            bool          // by a signal
 	CPU                time.Duration // user and system time so far
@@ -44,6 +45,7 @@ func Read(pid int) (Process, error) {
 
 func fromStat(s procfs.ProcStat) Process {
 	return Process{
+		Name:     s.Comm,
 		PID:      s.PID,
 		Parent:   s.PPID,
 		Group:    s.PGRP,

@@ -30,10 +30,12 @@ type Format struct {
 	SkipBlank bool           // drop records that are empty or whitespace
 	Continue  bool           // a record that ends in whitespace continues with the next one (-L)
 	Trim      string         // sides from which values lose whitespace: "l", "r" or both
-	// Text means that a file may have a byte order mark, and CRLF line endings if its first line has one.
+	// Text means that a file may have a byte order mark, CRLF line endings if its first line has one, and CR line
+	// endings if it has no others.
 	Text bool
 
-	quoted bool // see splitQuoted
+	table  bool // it is a spreadsheet with a header
+	quoted bool // its header has quotes; see splitQuoted
 }
 
 // Record is what one source contributes to a command: one value for each column.
@@ -66,7 +68,7 @@ type scanner struct {
 
 func newScanner(r io.Reader, f Format) *scanner {
 	if f.Text {
-		r = decodeText(r)
+		r = withLineFeeds(decodeText(r))
 	}
 	in := bufio.NewScanner(r)
 	in.Buffer(nil, MaxValue+1)
@@ -113,6 +115,16 @@ func (s *scanner) line() (string, error) {
 		text = strings.TrimSuffix(text, "\r")
 	}
 	return text, nil
+}
+
+// header returns the first line, or in a table the first that has a value.
+func (s *scanner) header() (string, error) {
+	for {
+		text, err := s.line()
+		if err != nil || !s.format.table || strings.Trim(s.format.Columns.ReplaceAllString(text, ""), whitespace+`"`) != "" {
+			return text, err
+		}
+	}
 }
 
 // next returns the next record without splitting it, or io.EOF.
@@ -185,7 +197,7 @@ func (f Format) split(text string) (Record, error) {
 	if f.Columns == nil {
 		return Record{text}, nil
 	}
-	if f.quoted {
+	if f.quoted || f.table {
 		return f.splitQuoted(text)
 	}
 	var record Record

@@ -63,9 +63,10 @@ type Input struct {
 
 // Table is the combined content of the input sources.
 type Table struct {
-	Names   []string // column names, with Input.Header
-	Records []Record
-	Padded  []int // numbers of the empty sources that contribute an empty value, from 1
+	Names    []string // column names, with Input.Header
+	Records  []Record
+	Padded   []int    // numbers of the empty sources that contribute an empty value, from 1
+	Warnings []string // about files that may not mean what their records say
 }
 
 // HasCarriageReturn reports whether a value ends with one.
@@ -127,21 +128,22 @@ func (in Input) readSource(i int, r io.Reader, t *Table) ([]Record, error) {
 	if in.Sources[i].File == "" {
 		format.Text = false
 	}
+	format.table = in.Header && format.isSpreadsheet()
 	s := newScanner(r, format)
+	var names Record
 	if in.Header {
-		text, err := s.line()
+		text, err := s.header()
 		if err != nil && !errors.Is(err, io.EOF) {
 			return nil, err
 		}
-		names, err := format.split(text)
-		if slices.ContainsFunc(names, isQuoted) {
+		names, err = format.split(text)
+		if slices.ContainsFunc(names, isQuoted) || isQuoted(text) {
 			format.quoted = true
 			names, err = format.split(text)
 		}
 		if err != nil {
 			return nil, err
 		}
-		t.Names = append(t.Names, names...)
 	}
 	l, err := s.all(in.Limit + 1)
 	if err != nil {
@@ -153,7 +155,15 @@ func (in Input) readSource(i int, r io.Reader, t *Table) ([]Record, error) {
 	if l.n > in.Limit && !paired {
 		return nil, in.tooMany()
 	}
-	return format.records(l)
+	records, err := format.records(l)
+	if err == nil && format.table {
+		names, records, err = fitToHeader(names, records)
+	}
+	if format.isSpreadsheet() {
+		t.Warnings = append(t.Warnings, format.doubts(records)...)
+	}
+	t.Names = append(t.Names, names...)
+	return records, err
 }
 
 func (in Input) tooMany() error {

@@ -1,13 +1,19 @@
 package parallel
 
 import (
+	"bufio"
+	"bytes"
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
+	"unicode/utf8"
 
 	"golang.org/x/text/encoding/unicode"
 	"golang.org/x/text/transform"
+
+	"github.com/meshnode/meshnode/internal/base/stream"
 )
 
 // Lists of arguments often come from Windows, from a spreadsheet or from R. GNU parallel would pass their marks,
@@ -18,30 +24,111 @@ func decodeText(r io.Reader) io.Reader {
 	return transform.NewReader(r, unicode.BOMOverride(transform.Nop))
 }
 
+// withLineFeeds converts a text whose lines all end with a carriage return alone, as Excel for the Mac writes them.
+func withLineFeeds(r io.Reader) io.Reader {
+	in := bufio.NewReaderSize(r, MaxValue)
+	head, _ := in.Peek(MaxValue) // the next read returns the error
+	head = bytes.TrimRight(head, "\r\n")
+	if !bytes.Contains(head, []byte("\r")) || bytes.Contains(head, []byte("\n")) {
+		return in
+	}
+	return stream.Func(func(p []byte) (int, error) {
+		n, err := in.Read(p)
+		copy(p, bytes.ReplaceAll(p[:n], []byte("\r"), []byte("\n")))
+		return n, err
+	})
+}
+
+// isSpreadsheet reports whether a source is a file whose separator is one that spreadsheets write.
+func (f Format) isSpreadsheet() bool {
+	if !f.Text || f.Columns == nil {
+		return false
+	}
+	literal, isWhole := f.Columns.LiteralPrefix()
+	return isWhole && slices.ContainsFunc(usualSeparators, func(s separator) bool { return s.text == literal })
+}
+
+// fitToHeader gives each row of a table one value for each name. It drops the empty rows, and the empty columns
+// at the end.
+func fitToHeader(names Record, rows []Record) (Record, []Record, error) {
+	rows = slices.DeleteFunc(rows, func(row Record) bool { return filled(row) == 0 })
+	width := filled(names)
+	for _, row := range rows {
+		if filled(row) > len(names) {
+			return nil, nil, fmt.Errorf("the row that starts with %.40q has %d columns, but the header %.40q has %d; "+
+				"remove any lines above the header, check --colsep, or put double quotes around a value that has the separator",
+				row[0], filled(row), names[0], len(names))
+		}
+		width = max(width, filled(row))
+	}
+	for i, row := range rows {
+		rows[i] = append(row, make(Record, max(0, width-len(row)))...)[:width]
+	}
+	return names[:width], rows, nil
+}
+
+// filled returns the number of columns up to the last that is not blank.
+func filled(row Record) int {
+	n := len(row)
+	for n > 0 && strings.Trim(row[n-1], whitespace) == "" {
+		n--
+	}
+	return n
+}
+
+// doubts returns warnings about the records of a spreadsheet.
+func (f Format) doubts(records []Record) (warnings []string) {
+	anyValue := func(test func(string) bool) bool {
+		return slices.ContainsFunc(records, func(r Record) bool { return slices.ContainsFunc(r, test) })
+	}
+	if anyValue(func(value string) bool { return !utf8.ValidString(value) }) {
+		warnings = append(warnings, "the table is not in UTF-8, and the commands get its bytes as they are; save it as UTF-8")
+	}
+	if f.table {
+		return warnings
+	}
+	if anyValue(isQuoted) {
+		warnings = append(warnings, "a value keeps its double quotes, and is split even between them; with --header :, the file is read as CSV")
+	}
+	if slices.ContainsFunc(records, func(r Record) bool { return filled(r) == 0 }) {
+		warnings = append(warnings, "an empty row runs a command with empty arguments; with --header :, such rows are skipped")
+	}
+	return warnings
+}
+
 func isQuoted(value string) bool { return strings.HasPrefix(strings.TrimLeft(value, " "), `"`) }
 
-var errOpenQuote = errors.New("a quoted value does not end on its line")
+var errOpenQuote = errors.New(`a quoted value does not end on its line (remove its line break, or read quotes as text with -d '\n')`)
 
 // splitQuoted is like split for a line of CSV, in which a value in double quotes may contain separators and
-// doubled quotes.
+// doubled quotes. Unless the header has quotes too, they are text if the value goes on after them.
 func (f Format) splitQuoted(text string) (record Record, err error) {
 	for {
 		value := ""
 		if isQuoted(text) {
-			if value, text, err = cutQuoted(text); err != nil {
+			inner, rest, err := cutQuoted(text)
+			if err != nil {
 				return nil, err
 			}
+			if f.quoted || f.endsValue(rest) {
+				value, text = inner, rest
+			}
 		}
-		separator := f.Columns.FindStringIndex(text)
-		if separator == nil {
+		at := f.Columns.FindStringIndex(text)
+		if at == nil {
 			return append(record, value+text), nil
 		}
-		if separator[0] == separator[1] {
+		if at[0] == at[1] {
 			return nil, f.emptySeparator()
 		}
-		record = append(record, value+text[:separator[0]])
-		text = text[separator[1]:]
+		record = append(record, value+text[:at[0]])
+		text = text[at[1]:]
 	}
+}
+
+// endsValue reports whether a text has only spaces before its first separator, or its end.
+func (f Format) endsValue(text string) bool {
+	return strings.Trim(f.Columns.Split(text+" ", 2)[0], " ") == ""
 }
 
 // cutQuoted returns the first quoted value of a text, and what follows it.
@@ -59,8 +146,10 @@ func cutQuoted(text string) (value, rest string, err error) {
 	return strings.Join(parts, `"`), rest, nil
 }
 
-// usualSeparators lists the separators of tables, each with its value for --colsep.
-var usualSeparators = []struct{ text, flag string }{{";", `';'`}, {",", `,`}, {"\t", `'\t'`}, {"|", `'\|'`}}
+// separator is one of tables, with its value for --colsep.
+type separator struct{ text, flag string }
+
+var usualSeparators = []separator{{";", `';'`}, {",", `,`}, {"\t", `'\t'`}, {"|", `'\|'`}}
 
 // checkSeparator fails if a text names a column that the header would have with another separator.
 func checkSeparator(text string, names []string) error {

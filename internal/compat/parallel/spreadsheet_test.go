@@ -21,8 +21,12 @@ func TestListsOfOtherSystems(t *testing.T) {
 		{lines, "caf\xe9\nIcon\r\n", `[] [["caf\xe9"] ["Icon\r"]]`},
 		{lines, "a", `[] [["a"]]`},
 		{Format{End: '\n'}, "a\r\n", `[] [["a\r"]]`},
-		{table, "\ufeff\"s\",\"n\"\r\n\"a,\"\"b\"\"\",1\r\n\"\",\r\n", `["s" "n"] [["a,\"b\"" "1"] ["" ""]]`},
-		{table, "s\n\"a\"\n", `["s"] [["\"a\""]]`},
+		{table, "\ufeff\"s\",\"n\"\r\n\"a,\"\"b\"\"\",1\r\n\"\",\r\n", `["s" "n"] [["a,\"b\"" "1"]]`},
+		{table, "s,n\n\"a, b\",1\n\"c\" d,2\n", `["s" "n"] [["a, b" "1"] ["\"c\" d" "2"]]`},
+		{table, "\r,,\rs,n,,\ra\r,,\r\rb,2,,\r", `["s" "n"] [["a" ""] ["b" "2"]]`},
+		{table, "Title\ns,n\n", "remove any lines above the header"},
+		{lines, "a\rb\r", `[] [["a"] ["b"]]`},
+		{Format{End: '\n', Columns: table.Columns}, "s\n\"a\"\n\n", `["s"] [["\"a\""] [""]]`},
 		{table, "\"s\"\n\"a\nb\"\n", "does not end on its line"},
 	} {
 		in := Input{Sources: []Source{{File: "list"}}, Format: c.format, Header: c.format.Columns != nil}
@@ -45,6 +49,21 @@ func TestWrongSeparatorIsNamed(t *testing.T) {
 	} {
 		if _, err := numberColumns(c.text, []string{c.header}); !strings.HasSuffix(fmt.Sprint(err), c.want) {
 			t.Errorf("%+v: got %v", c, err)
+		}
+	}
+}
+
+func TestNamesThatAreNoColumns(t *testing.T) {
+	table := &Table{Names: []string{"Shop Name", "n"}, Records: []Record{{"city", "1"}}}
+	for template, want := range map[string]string{
+		"echo {shop_name/}":                   `spells it "Shop Name"`,
+		"echo {city}":                         "the first line is not the header",
+		"echo {n} {city}":                     "{city} is not a column, and stays",
+		"awk '{print}' {n} ${x} {a,b} {} {x}": "[] <nil>",
+	} {
+		warnings, err := table.CheckNames(template, "{x}")
+		if got := fmt.Sprint(warnings, err); !strings.Contains(got, want) {
+			t.Errorf("%s: got %s, want %s", template, got, want)
 		}
 	}
 }

@@ -19,7 +19,7 @@ from .._client.session import Options, Session
 from .._files import project_files, transfer
 from .._files.workspaces import Workspaces
 from .._packages import modules, package_source
-from .._pickling import large_results, origins, unpickling, values, versions
+from .._pickling import large_results, library_settings, origins, unpickling, values, versions
 from .._pickling.blob_store import store
 from .._pickling.definitions import Definitions, Packed
 from .._sync import shares
@@ -94,6 +94,7 @@ class Program:
         self.definitions = Definitions(settings.process, settings.reducer, apart=True, secrets=settings.secrets)
         self._initial = self.definitions.pack((initializer, tuple(initargs))) if initializer else Packed(b"", [], False)
         self._limit = limit
+        self._library_settings = library_settings.read()
         self._own = modules.own_names()
         self._sender = transfer.Sender(package_source.inherited[1] if package_source.inherited else None)
         self._packages = package_source.Source()
@@ -268,6 +269,7 @@ class Program:
             main=modules.describe_main(),
             argv=sys.argv,
             log_level=logger and logger.getEffectiveLevel(),
+            settings=self._library_settings,
             initial=self._initial.data,
             limit=self._limit,
             local=self._local() if where == machine() else None,

@@ -6,6 +6,7 @@ could give other rows than DuckDB's reading of the whole table, the table has an
 
 from __future__ import annotations
 
+import contextlib
 import functools
 import itertools
 import json
@@ -15,6 +16,7 @@ from typing import Any, NamedTuple
 
 import duckdb
 
+from .._system.output import report_once
 from . import exchange, objects, places, scans
 from .content import PART
 from .exchange import Column, literal, literals, quoted
@@ -78,10 +80,26 @@ class TextTable(Table):
                     self._sampled[file] = f"{PART}sample/{file.name}"
                     self._binder.filesystem.files[self._sampled[file]] = start
         try:
-            return super()._detect()
+            columns = super()._detect()
         except duckdb.Error:  # the message must have the query's own files and options
             self._sampled, self._buffer = {}, {}
-            return super()._detect()
+            columns = super()._detect()
+        if self.format == "csv" and _FORMATS.isdisjoint(self.options):
+            self._note_guessed_dates([column.name for column in columns if re.match("DATE|TIMESTAMP", column.type)])
+        return columns
+
+    def _note_guessed_dates(self, names: list[str]) -> None:
+        """Says so if DuckDB has chosen between day and month without a date that decides."""
+        with contextlib.suppress(duckdb.Error):  # the query reports it
+            sniffed = self._sniff(self.files[0], {}) if names else {}
+            guessed = [sniffed[name] for name in sorted(_FORMATS) if re.match("%[dm]", sniffed.get(name) or "")]
+            start = f"(FROM {self.here(self.files[:1])} LIMIT {_SAMPLE_ROWS})"
+            for name in names if guessed else ():
+                if self._binder.rows(f"SELECT max(day({quoted(name)})) <= 12 FROM {start}")[0][0]:
+                    text = (
+                        f"warning: the dates of {name} are read as {guessed[0]}, though day and month could be swapped"
+                    )
+                    report_once(text, f"{text}: choose with read_csv(..., dateformat='%m/%d/%Y')")
 
     def here(self, chosen: list[File], function: str = "", options: dict[str, str] | None = None) -> str:
         paths = literals(self._sampled.get(file, file.pattern) for file in chosen)

@@ -30,6 +30,7 @@ class Welcome(NamedTuple):
     main: dict[str, Any]
     argv: list[str]
     log_level: int | None
+    settings: dict[str, Any]  # see library_settings
     initial: bytes  # the pickled initializer and its arguments, if any
     limit: int | None  # of tasks
     local: Local | None

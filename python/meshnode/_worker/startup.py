@@ -8,7 +8,7 @@ import sys
 from types import ModuleType
 from typing import TYPE_CHECKING
 
-from .._pickling import origins, unpickling
+from .._pickling import library_settings, origins, unpickling
 from .._sync import shares
 from .._system import sandbox
 from .._system.machine import identity, node_name
@@ -46,6 +46,7 @@ def apply(link: Link, welcome: Welcome, mirror: importer.Mirror) -> None:
     importer.install(mirror, own, welcome.modules[1])
     # Importing multiprocessing would slow the start of every worker.
     importer.AfterImport("multiprocessing.process", lambda process: _identify(process, link, welcome)).install()
+    library_settings.write(welcome.settings)
     if welcome.log_level is not None:
         import multiprocessing
 

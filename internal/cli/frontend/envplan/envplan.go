@@ -33,6 +33,7 @@ type Request struct {
 	Environ   []string // the submitter's variables
 
 	Require protocol.Require // what the job needs of its workers
+	Network func() Network   // asks the mesh; may be nil
 	Listing *project.Listing // has the directories that are sent; may be nil
 }
 
@@ -122,6 +123,7 @@ func Make(ctx context.Context, r Request) Plan {
 	p.checkInherited()
 	p.checkModules()
 	p.checkPrograms(wants)
+	p.checkDownloads()
 	if s.lossyShell != "" && p.Source != "" {
 		p.problemf("the script makes %s read the node's profile, which can take the environment out of PATH; "+
 			"start it with the line #!/bin/bash", s.lossyShell)

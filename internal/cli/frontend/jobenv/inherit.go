@@ -11,6 +11,7 @@ import (
 	"github.com/meshnode/meshnode/internal/base/quantity"
 	"github.com/meshnode/meshnode/internal/cli/frontend/shelltext"
 	"github.com/meshnode/meshnode/internal/core/task/secret"
+	"github.com/meshnode/meshnode/internal/core/task/shellcmd"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -67,7 +68,10 @@ type heir struct {
 func Inherit(spec *api.JobSpec, script string, export Export, environ []string) Report {
 	h := &heir{spec: spec, local: map[string]string{}, taken: map[string]bool{}}
 	for _, pair := range environ {
-		if name, value, _ := strings.Cut(pair, "="); variableName.MatchString(name) {
+		name, value, _ := strings.Cut(pair, "=")
+		// An image has its own locales, and only macOS has one of the name UTF-8.
+		isNeedless := shellcmd.IsLocaleVar(name) && (export.InImage || value == "UTF-8" || pair == shellcmd.DefaultLocale)
+		if variableName.MatchString(name) && (!isNeedless || slices.Contains(export.Items, name)) {
 			h.local[name] = value
 		}
 	}

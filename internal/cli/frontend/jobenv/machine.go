@@ -4,6 +4,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/meshnode/meshnode/internal/core/task/shellcmd"
 )
 
 // anyOf returns a pattern for a whole name. In the alternatives, * stands for any text.
@@ -13,7 +15,7 @@ func anyOf(alternatives string) *regexp.Regexp {
 }
 
 // provided matches the variables that a task or its shell sets for itself.
-var provided = anyOf(`PATH HOME PWD OLDPWD USER LANG SHELL SHLVL TMPDIR HOSTNAME _ SLURM* MESHNODE_*
+var provided = anyOf(`PATH HOME PWD OLDPWD USER SHELL SHLVL TMPDIR HOSTNAME _ SLURM* MESHNODE_*
 	CUDA_VISIBLE_DEVICES *_NUM_THREADS VECLIB_MAXIMUM_THREADS`)
 
 // The other variables that describe a machine. Their values would be wrong on a worker.
@@ -30,8 +32,12 @@ var (
 	devices = anyOf(`*_VISIBLE_DEVICES GPU_DEVICE_ORDINAL NVIDIA_(DRIVER|REQUIRE)_* *_SOCKET_IFNAME`)
 )
 
-// describesMachine reports whether a variable travels only if the user passes it by name.
+// describesMachine reports whether a variable travels only if the user passes it by name. The locale is the user's
+// choice, and changes what sort, grep and wc print.
 func describesMachine(name string) bool {
+	if shellcmd.IsLocaleVar(name) {
+		return false
+	}
 	matches := func(names *regexp.Regexp) bool { return names.MatchString(name) }
 	return slices.ContainsFunc([]*regexp.Regexp{provided, session, software, devices}, matches)
 }

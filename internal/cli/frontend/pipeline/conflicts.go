@@ -34,8 +34,8 @@ const (
 // NotForShells are the flags of submit that meshnode shell refuses, whatever their values.
 var NotForShells = []string{
 	"after", "after-any", "after-failure", "array", "begin", "checkpoint", "cron", "detach", "dry-run", "entrypoint", "first-only",
-	"host-network", "jobs", "json", "keep-runs", "log-limit", "nodes", "output-limit", "preemptible", "retries", "safe", "strict",
-	"timezone", "wait",
+	"host-network", "jobs", "json", "keep-runs", "log-limit", "nodes", "output-limit", "preemptible", "retries", "safe", "stdin",
+	"strict", "timezone", "wait",
 }
 
 // sharedConflicts apply to meshnode each too; see CheckShared.

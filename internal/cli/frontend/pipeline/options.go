@@ -39,6 +39,7 @@ type Options struct {
 	Files      []string
 	Returns    []string
 	Workdir    string
+	Stdin      bool     // every run gets all of Steps.Stdin
 	PythonEnv  string   // see envplan.Request
 	ExtraEnvs  []string // likewise
 
@@ -92,7 +93,7 @@ func (o *Options) inEffect() optionSet {
 		"startup": service.Startup != 0, "idle": service.Idle != 0, "per-replica": service.PerReplica != 0,
 		"wait": o.Wait, "json": o.JSON, "dry-run": o.DryRun,
 
-		"checkpoint": o.Checkpoint != "", "preemptible": o.Spec.Policy.Preemptible,
+		"checkpoint": o.Checkpoint != "", "preemptible": o.Spec.Policy.Preemptible, "stdin": o.Stdin,
 
 		words: len(o.Words) > 0, command: o.runsCommand(), sbatchOptions: len(o.Sbatch) > 0,
 		replicaRange: service.Min != service.Max,

@@ -19,6 +19,7 @@ package pipeline
 
 import (
 	"context"
+	"io"
 	"slices"
 
 	"github.com/libp2p/go-libp2p/core/peer"
@@ -37,8 +38,9 @@ type Steps struct {
 	Names        Names
 	Store        Store
 	Environments Environments
-	URLs         URLs  // if nil, URLs among the files are refused
-	Image        Image // needed only with Options.Image
+	URLs         URLs      // if nil, URLs among the files are refused
+	Image        Image     // needed only with Options.Image
+	Stdin        io.Reader // needed only with Options.Stdin
 
 	// Notify receives the notices in order, on the goroutine that runs the step.
 	Notify func(Notice)

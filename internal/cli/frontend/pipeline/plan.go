@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"os"
 	"slices"
+	"sync"
 
 	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/cli/frontend/envplan"
@@ -17,7 +18,8 @@ import (
 //
 //   - its script, the modules beside it that a .py script imports, the arguments that are relative names of
 //     files, and the paths, patterns and URLs of --file; see script.NewPlan;
-//   - the environments of --python-env and --extra-env, the image of --image, and the variables of --env.
+//   - the environments of --python-env and --extra-env, the image of --image, and the variables of --env;
+//   - with --stdin, standard input.
 //
 // A job with --project also sends:
 //
@@ -109,7 +111,7 @@ func (p *Steps) planEnvironments(ctx context.Context, d *Description, listing *p
 	planned, err := PlanEnvironments(ctx, envplan.Request{
 		Source: d.options.PythonEnv, Extra: d.options.ExtraEnvs, Words: job.Words, IsCommand: job.IsCommand, Files: job.Files,
 		Project: job.Project, Slurm: job.Slurm, SamePaths: job.SamePaths(), InImage: job.InImage, Require: job.Spec.Require,
-		Listing: listing,
+		Listing: listing, Network: sync.OnceValue(func() envplan.Network { return networkFor(ctx, p.Node, job.Spec.Require) }),
 	}, p.Notify)
 	if err != nil {
 		return envplan.Plan{}, err

@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/cli/frontend/envplan"
 	"github.com/meshnode/meshnode/internal/cli/frontend/native"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -66,4 +67,18 @@ func workersFor(ctx context.Context, node Assessor, need protocol.Require) (work
 		}
 	}
 	return workers
+}
+
+// networkFor says whether the commands of a job can download.
+func networkFor(ctx context.Context, node Assessor, need protocol.Require) envplan.Network {
+	answer, _ := node.Candidates(ctx, api.CandidateQuery{Require: need}) // the submission reports a failure
+	workers := slices.DeleteFunc(answer.Members, func(m api.PeerCandidate) bool { return !m.Obstacle.Passes() })
+	isConfined := func(m api.PeerCandidate) bool { return m.Peer.Sandbox }
+	switch {
+	case need.Network || !slices.ContainsFunc(workers, isConfined):
+		return envplan.MayHaveNetwork
+	case slices.ContainsFunc(workers, func(m api.PeerCandidate) bool { return !isConfined(m) || m.Peer.SandboxNetwork }):
+		return envplan.NetworkOnRequest // it also keeps the job from the other sandboxes
+	}
+	return envplan.NoNetwork
 }

@@ -7,7 +7,6 @@ import (
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/cli/frontend/script"
-	"github.com/meshnode/meshnode/internal/core/task/shellcmd"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -49,7 +48,11 @@ func (p *Steps) store(ctx context.Context, plan Plan, u *Upload) error {
 	}
 	var warnings []string
 	warn := func(text string) { warnings = append(warnings, text) }
-	if u.Job, err = p.storeFiles(ctx, files, env.Places(), &u.held, warn); err != nil {
+	to := script.Destination{Places: env.Places()}
+	if d.options.Stdin {
+		to.Stdin = p.Stdin
+	}
+	if u.Job, err = p.storeFiles(ctx, files, to, &u.held, warn); err != nil {
 		return err
 	}
 	if err := p.reportJob(plan, u.Job, warnings); err != nil {
@@ -72,8 +75,8 @@ func (p *Steps) store(ctx context.Context, plan Plan, u *Upload) error {
 	return err
 }
 
-// storeFiles packs a job's commands and files, which the node keeps until held is run.
-func (p *Steps) storeFiles(ctx context.Context, files *script.Plan, places []shellcmd.Place, held *cleanups, warn func(string)) (
+// storeFiles packs a job's commands and files, which the node keeps until held is run. It completes to.
+func (p *Steps) storeFiles(ctx context.Context, files *script.Plan, to script.Destination, held *cleanups, warn func(string)) (
 	*script.Job, error,
 ) {
 	storing, release := context.WithCancel(ctx)
@@ -90,7 +93,8 @@ func (p *Steps) storeFiles(ctx context.Context, files *script.Plan, places []she
 		set.Close()
 	})
 
-	to := script.Destination{Bundle: set, Sharer: p.Store.NewFileSet(storing, progress), Places: places}
+	to.Bundle = set
+	to.Sharer = p.Store.NewFileSet(storing, progress)
 	if p.URLs != nil {
 		to.Fetch = p.URLs.TaskFiles
 	}

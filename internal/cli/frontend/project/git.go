@@ -159,13 +159,3 @@ func sanitizeConfig(text string) (sanitized string, changed []string) {
 	}
 	return out.String(), changed
 }
-
-// LinkedRepository returns the .git directory to which the file .git of a work tree or a submodule refers, or "".
-func LinkedRepository(dir string) string {
-	target, isLink := strings.CutPrefix(smallText(path.Join(dir, GitDir)), "gitdir: ")
-	top, _, inGitDir := strings.Cut(target, "/"+GitDir+"/")
-	if !isLink || !inGitDir {
-		return ""
-	}
-	return path.Join(top, GitDir)
-}

@@ -2,6 +2,7 @@ package script
 
 import (
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"path"
@@ -70,6 +71,9 @@ func (j *Job) inTask(name string) string {
 // Files is like bundle.Bundle.SharedFiles.
 func (j *Job) Files() []shellcmd.File { return j.bundle.SharedFiles() }
 
+// IsProject reports whether the job has a copy of the working directory.
+func (j *Job) IsProject() bool { return j.options.Project }
+
 // HasWorkdir reports whether the tasks run in a directory of their node, to which no files can be sent.
 func (j *Job) HasWorkdir() bool { return j.options.Workdir != "" }
 
@@ -79,6 +83,7 @@ type Destination struct {
 	Sharer bundle.Sharer     // see bundle.Rules
 	Fetch  bundle.Fetch      // likewise
 	Places []shellcmd.Place  // those of the job's environments, which are stored already
+	Stdin  io.Reader         // if set, what it yields is the standard input of every run
 	DryRun bool              // the files are only listed and checked
 }
 
@@ -96,6 +101,11 @@ func (p *Plan) Pack(to Destination, warn func(string)) (*Job, error) {
 	packed, err := b.Pack(&e, p.outputs(), nil)
 	if err != nil {
 		return nil, err
+	}
+	if to.Stdin != nil {
+		if err := b.AddInput(&e, packed, to.Stdin); err != nil {
+			return nil, fmt.Errorf("reading standard input: %w", err)
+		}
 	}
 	unsentDirs := b.UnsentLinks()
 	if o.Workdir == "" {

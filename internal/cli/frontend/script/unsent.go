@@ -11,6 +11,7 @@ import (
 	"github.com/meshnode/meshnode/internal/cli/frontend/project"
 	"github.com/meshnode/meshnode/internal/cli/frontend/shelltext"
 	"github.com/meshnode/meshnode/internal/core/task/shellcmd"
+	"github.com/meshnode/meshnode/protocol"
 )
 
 var (
@@ -82,7 +83,7 @@ func (j *finder) findNeeds(mentions []shelltext.Mention) (needs []need) {
 		meansWorker := isRooted(m.Path) && !j.samePaths && isDeliberate
 		var n need
 		switch {
-		case meansWorker || produced[m.Path] || j.mayBeInImage(m):
+		case meansWorker || produced[m.Path] || j.mayBeInImage(m) || j.isMounted(m.Path):
 		case m.Use == shelltext.Reads:
 			n = j.missingInput(m.Path)
 		default:
@@ -94,6 +95,15 @@ func (j *finder) findNeeds(mentions []shelltext.Mention) (needs []need) {
 		}
 	}
 	return needs
+}
+
+// isMounted reports whether --mount provides a path.
+func (j *finder) isMounted(name string) bool {
+	name = withHome(name)
+	if !path.IsAbs(name) && j.samePaths {
+		name = path.Join(j.physical, name)
+	}
+	return slices.ContainsFunc(j.Spec.Require.Mounts, func(m protocol.Mount) bool { return holds(m.Target, name) })
 }
 
 // mayBeInImage reports whether the job's image can have a path, or let the script write to it. Only a task can

@@ -44,11 +44,12 @@ func (w *waiter) missingProgramHint() string {
 		return ""
 	case len(w.lost.Modules.Warnings) > 0:
 		return "a program is missing, probably that of a module; follow the warnings above"
-	case img == nil:
-		return ""
 	}
 	hint := place + " probably lacks a program: " + remedy + ", or send it with --file and call it as ./NAME"
-	if strings.HasPrefix(w.first.Command, shellcmd.EntryPoint) {
+	if w.job.IsProject() { // its files keep their paths
+		hint = place + " probably lacks a program: " + remedy + ", or add --file PATH and call it by that path"
+	}
+	if img == nil || strings.HasPrefix(w.first.Command, shellcmd.EntryPoint) {
 		return hint
 	}
 	return hint + "; to pass the command to the image's entry point, as docker run does, add --entrypoint"

@@ -19,11 +19,12 @@ import (
 	"github.com/meshnode/meshnode/protocol"
 )
 
-// Output says what meshnode submit prints.
+// Output says what meshnode submit reads and prints.
 type Output struct {
 	Wait     bool // follow the job, and print the script's output
 	JSON     bool
-	Parsable bool // standard output has only the job's ID, even with Wait
+	Parsable bool      // standard output has only the job's ID, even with Wait
+	Stdin    io.Reader // for --stdin
 	Stdout   io.Writer
 	Stderr   *os.File
 }
@@ -57,9 +58,16 @@ func Submit(ctx context.Context, home config.Home, c *localapi.Client, steps *pi
 		return dryRun(ctx, steps, plan, &d.Job, out.Stderr)
 	}
 
+	steps.Stdin = out.Stdin
+	if file, mayBlock := out.Stdin.(*os.File); mayBlock {
+		steps.Stdin = &inputReader{ctx: ctx, in: file, stderr: out.Stderr}
+	}
 	s, err := send(ctx, steps, d, plan)
 	if err != nil {
 		return err
+	}
+	if !s.job.Spec.Access.Shell && !warnUnread(os.Stdin, out.Stderr) && out.Wait {
+		defer warnUnread(os.Stdin, out.Stderr) // a pipe's writer may be slow
 	}
 	describeStart(d, out.Stderr)
 	warnOtherSchedules(ctx, c, home.Command(), s, out.Stderr)

@@ -308,8 +308,6 @@ func failureHint(job string, end *shellcmd.Outcome, lacksPackages bool) string {
 			job + " --timeout TIME"
 	case lacksPackages:
 		return "submit again with --python-env active to send your installed packages, or with --file to send your own modules"
-	case end.Status() == statusNotFound:
-		return "the worker probably lacks a program: install it there, or send it with --file and call it as ./NAME"
 	}
 	return "run what failed again, optionally with a fixed script: meshnode job retry " + job + " [SCRIPT]"
 }

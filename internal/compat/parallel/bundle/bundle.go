@@ -184,13 +184,20 @@ func (b *Bundle) Pack(e *shellcmd.Command, l *Layout, stdin []byte) (*Packed, er
 		b.nameReturns(e)
 	}
 	if len(stdin) > 0 {
-		piece, err := b.set.Add(bytes.NewReader(stdin))
-		if err != nil {
+		if err := b.AddInput(e, p, bytes.NewReader(stdin)); err != nil {
 			return nil, err
 		}
-		p.Pieces = append(p.Pieces, piece)
 	}
 	return p, e.Check()
+}
+
+// AddInput stores the standard input of a packed command that has none. It reads r to its end.
+func (b *Bundle) AddInput(e *shellcmd.Command, p *Packed, r io.Reader) error {
+	piece, err := b.set.Add(r)
+	if e.Input = piece[1]; e.Input > 0 {
+		p.Pieces = append(p.Pieces, piece)
+	}
+	return err
 }
 
 // list returns the files that a command gets from the bundlefile, and sets its working directory.

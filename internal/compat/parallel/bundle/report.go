@@ -22,7 +22,7 @@ import (
 // homeCaches are the directories below the home in which programs look for models, data and libraries.
 var homeCaches = []string{
 	".cache/huggingface/hub", ".cache/huggingface/datasets", ".cache/torch", ".cache/whisper", ".keras", "nltk_data",
-	"scikit_learn_data", "tensorflow_datasets", "R", ".julia", ".m2/repository", ".cargo/registry", "go/pkg/mod",
+	"scikit_learn_data", "tensorflow_datasets", "R", ".julia",
 }
 
 // ProjectNote tells the user what --project sends. It is "" without a project.
@@ -38,6 +38,9 @@ func (b *Bundle) ProjectNote() string {
 	note += ", which every member can read"
 	if len(p.named) > 0 {
 		note += "; also sending " + quantity.JoinUpTo(slices.Sorted(maps.Keys(p.named)), ", ", maxNamedOmissions) + ", as named"
+	}
+	if p.hasGitFile() && project.UsesLFS(p.Dir) {
+		note += "; Git LFS is not sent, so git may see its files as modified there"
 	}
 	if p.Unsure && !p.All {
 		note += "; git cannot read the repository here, so tracked files that match .gitignore are left out too"
@@ -70,13 +73,21 @@ func (b *Bundle) LeftOut() (left protocol.LeftOut) {
 			add(kind, name)
 		}
 	}
-	for _, name := range homeCaches {
+	caches := slices.Clone(homeCaches)
+	for _, tool := range project.BuildTools {
+		if slices.ContainsFunc(p.Files, func(name string) bool { return path.Base(name) == tool.Manifest }) {
+			caches = append(caches, tool.Cache)
+		}
+	}
+	for _, name := range caches {
 		if local := path.Join(os.Getenv("HOME"), name); isPresent(local) && !b.sends(local) {
 			add(protocol.OmitHome, name)
 		}
 	}
-	if linked := project.LinkedRepository(p.Dir); p.hasGitFile() && linked != "" && !b.sends(linked) {
-		add(protocol.OmitOutside, linked)
+	for _, borrowed := range project.BorrowedGit(p.Dir) {
+		if p.hasGitFile() && !b.sends(borrowed) {
+			add(protocol.OmitOutside, borrowed)
+		}
 	}
 	if top, found := gitignore.FindTop(p.Dir); p.All && found && top != p.Dir {
 		add(protocol.OmitRepository, project.FromDir(p.Dir, top))

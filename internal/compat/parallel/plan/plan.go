@@ -211,6 +211,15 @@ func (p *Plan) readArgs(width int) ([]parallel.Job, error) {
 	if o := p.Options; len(table.Records) == 0 && (o.OnAll || len(o.On) > 0) {
 		p.warn("there are no arguments, so nothing runs; --nonall runs a command without arguments")
 	}
+	o := p.Options
+	templates := slices.Concat(p.Words, o.Returns, o.Trc, o.TransferFiles, []string{o.TagString, o.Results})
+	unknown, err := table.CheckNames(strings.Join(templates, " "), o.syntax(nil).Whole)
+	if err != nil {
+		return nil, err
+	}
+	for _, text := range slices.Concat(table.Warnings, unknown) {
+		p.warn(text)
+	}
 	p.Names = table.Names
 	if err := p.parseTemplates(); err != nil {
 		return nil, err

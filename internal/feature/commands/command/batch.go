@@ -233,9 +233,14 @@ func (h *handler) runShell(t *task, e *shellcmd.Command, dir string, in io.Reade
 		mayBeDirect: !e.Terminal, terminal: e.Terminal, grace: cmp.Or(e.Grace, defaultGrace),
 		env: batchEnv(t, e), input: feed, outputs: [2]io.Writer{write(stdout), write(stderr)}, withholds: withholds,
 	}
+	if t.Image == nil {
+		var warnings []string
+		what.env, warnings = withOwnLocales(what.env, ownLocales)
+		end.Warnings = append(end.Warnings, warnings...)
+	}
 	if h.simulated != nil {
-		_, _ = io.CopyN(io.Discard, in, e.Input) // reading the next command reports an error
-		return subprocess.Result{}, h.simulate(t, what, end)
+		stdin, _ := io.ReadAll(io.LimitReader(in, e.Input)) // reading the next command reports an error
+		return subprocess.Result{}, h.simulate(t, what, stdin, end)
 	}
 	c, err := h.startCommand(t, what)
 	if failed := t.Image.blame(err); failed != nil {
@@ -250,6 +255,10 @@ func (h *handler) runShell(t *task, e *shellcmd.Command, dir string, in io.Reade
 	end.Duration = time.Since(end.Started)
 	if err != nil {
 		return subprocess.Failure(protocol.FailHost, "waiting for sh: %v", err), termination{}
+	}
+	if len(c.abandoned) > 0 {
+		end.Warnings = append(end.Warnings, "the command ended before its background processes, which were killed: "+
+			listPaths(c.abandoned)+"; to let them finish, end it with wait")
 	}
 	status, _ := state.Sys().(syscall.WaitStatus)
 	switch {

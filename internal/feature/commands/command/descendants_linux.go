@@ -70,6 +70,23 @@ func signalAll(_ int, signals ...syscall.Signal) bool {
 	return len(live) > 0
 }
 
+// programsInGroup returns the names of the live descendants that are in a command's process group.
+func programsInGroup(group int) (names []string) {
+	if !hasChildren() {
+		return nil
+	}
+	for _, p := range descendants() {
+		if inGroup(p, group) && !p.Zombie {
+			names = append(names, p.Name)
+		}
+	}
+	return names
+}
+
+func inGroup(p proc.Process, group int) bool {
+	return p.Group == group || (p.Group > 0 && int64(p.Group) == groupLeader.Load())
+}
+
 // onlyShellZombie reports whether the only process is the shell, and it has exited.
 func onlyShellZombie(all []proc.Process, group int) bool {
 	return len(all) == 1 && all[0].PID == group && all[0].Zombie
@@ -77,7 +94,7 @@ func onlyShellZombie(all []proc.Process, group int) bool {
 
 func killEach(all []proc.Process, group int) {
 	for _, p := range all {
-		if p.Group == group || p.Group > 0 && int64(p.Group) == groupLeader.Load() {
+		if inGroup(p, group) {
 			// Kill the group atomically, so that not even a fork bomb escapes.
 			_ = unix.Kill(-p.Group, unix.SIGKILL)
 			break

@@ -33,6 +33,13 @@ func signalAll(group int, signals ...syscall.Signal) (found bool) {
 	return found
 }
 
+func programsInGroup(group int) []string {
+	if unix.Kill(-group, 0) != nil {
+		return nil
+	}
+	return []string{"at least one"}
+}
+
 func descendants() []proc.Process { return nil }
 
 func allDescendants() []proc.Process { return nil }

@@ -33,8 +33,7 @@ func commandEnv(t *task) []string {
 	if t.Single != nil && t.Single.InPath {
 		path = t.Dir + ":" + path
 	}
-	// The locale is fixed so that tools such as sort give the same output on every node.
-	env := []string{"PATH=" + path, "HOME=" + t.Dir, "LANG=C.UTF-8"}
+	env := []string{"PATH=" + path, "HOME=" + t.Dir, shellcmd.DefaultLocale}
 	// These libraries would otherwise start a thread per core in every task.
 	// A default for any of them would override the user's OMP_NUM_THREADS.
 	if _, set := shellcmd.LookupEnv(t.Env, "OMP_NUM_THREADS"); !set {
@@ -42,7 +41,11 @@ func commandEnv(t *task) []string {
 			env = append(env, name+"="+strconv.Itoa(max(1, t.Slots)))
 		}
 	}
-	env = slices.Concat(env, t.Network.Env, t.Env)
+	env = append(env, t.Network.Env...)
+	if _, choosesUCX := shellcmd.LookupEnv(t.Env, "UCX_TLS"); choosesUCX {
+		env = slices.DeleteFunc(env, func(pair string) bool { return pair == withoutUCX })
+	}
+	env = append(env, t.Env...)
 	if _, set := shellcmd.LookupEnv(t.Env, "HOME"); set {
 		env = append(env, subprocess.DirVar+"="+t.Dir)
 	}

@@ -21,12 +21,19 @@ type Network struct {
 // on which MPICH often runs, would need System V shared memory and datagram Unix sockets.
 var confinedMPI = []string{"OMPI_MCA_btl_vader_single_copy_mechanism=none", "OMPI_MCA_smsc=^cma", "UCX_TLS=^sysv,posix"}
 
-// resolveNetwork adapts the network of a rank to its sandbox. On a private network, the proxy replaces the right
+// withoutUCX makes MPICH use libfabric. UCX's remaining transport, TCP, fails where loopback is the only interface.
+const withoutUCX = "MPIR_CVAR_CH4_NETMOD=ofi"
+
+// resolveNetwork adapts the network of a command to its sandbox. On a private network, the proxy replaces the right
 // to the machine's.
 func (s *Setup) resolveNetwork() {
 	n := &s.Network
-	if isRank := len(n.Env) > 0; isRank && s.Sandbox != nil {
+	if s.Sandbox != nil {
+		isRank := len(n.Env) > 0
 		n.Env = slices.Concat(n.Env, confinedMPI)
+		if !isRank && !s.Sandbox.Network {
+			n.Env = append(n.Env, withoutUCX)
+		}
 	}
 	if n.Private == nil {
 		return

@@ -64,6 +64,7 @@ type process struct {
 	peak       int64
 	killed     subprocess.Result // the limit that it exceeded, if any
 	outputHeld bool              // a descendant still held its output after linger
+	abandoned  []string          // see noteAbandoned
 	terminated termination
 	hasHandler bool // one of a script's processes has been seen to catch SIGTERM
 }
@@ -162,6 +163,7 @@ func (h *handler) finish(c *process) (state *os.ProcessState, clean bool, err er
 	if mayBeQuick && h.finishQuickly(c, c.started.Add(unwatched)) {
 		state, err = c.cmd.Process.Wait()
 		c.visitors.Close()
+		c.noteAbandoned(state)
 		clean = killAll(c.cmd.Process.Pid)
 	} else {
 		state, clean, err = h.supervise(c)
@@ -216,6 +218,7 @@ func (h *handler) supervise(c *process) (state *os.ProcessState, clean bool, err
 	}
 	close(c.over)
 	watcher.Wait()
+	c.noteAbandoned(state)
 	clean = killAll(c.cmd.Process.Pid)
 	streams.Wait()
 	return state, clean, err

@@ -24,6 +24,7 @@ type SimulatedShell func(ctx context.Context, command string, stdout io.Writer) 
 type SimulatedProcess struct {
 	Dir     string
 	Env     []string // see LookupEnv
+	Stdin   []byte
 	Stderr  io.Writer
 	HasPort bool // its job has one, and the simulator listens there
 }
@@ -37,7 +38,7 @@ func SimulatedProcessOf(ctx context.Context) SimulatedProcess {
 }
 
 // Simulator runs the commands of a [Batch] in this process, for tests in virtual time, which cannot wait for a child.
-// Their files, checkpoints and reports take the usual path. They have no standard input, no limits and no sandbox,
+// Their files, checkpoints and reports take the usual path. They have no limits and no sandbox,
 // and the port of a replica accepts connections for as long as its command runs.
 type Simulator struct {
 	Shell SimulatedShell
@@ -73,8 +74,8 @@ func (s Simulator) Run(ctx context.Context, r subprocess.Run) (report subprocess
 }
 
 // simulate is like startCommand and finish together, and records in end how the command exited.
-func (h *handler) simulate(t *task, what shell, end *shellcmd.Outcome) (terminated termination) {
-	process := SimulatedProcess{Dir: what.dir, Env: what.env, Stderr: what.outputs[1]}
+func (h *handler) simulate(t *task, what shell, stdin []byte, end *shellcmd.Outcome) (terminated termination) {
+	process := SimulatedProcess{Dir: what.dir, Env: what.env, Stdin: stdin, Stderr: what.outputs[1]}
 	process.HasPort = t.Access != nil && t.Access.Port != 0
 	ctx, terminate := context.WithCancel(context.WithValue(context.Background(), simulatedProcessKey{}, process))
 	defer terminate()

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"runtime"
 	"strings"
 	"syscall"
 
@@ -39,7 +40,7 @@ func Why(f *dial.Failure) (text, hint string) {
 	case dial.CauseNoRoute:
 		if errors.Is(f.Err, syscall.EHOSTUNREACH) { // the network was reached
 			return "no machine answers at " + at + " (host unreachable)", "check that the machine is on and still on that network, " +
-				"and that firewalls allow tcp port " + portOf(f.Addr)
+				"and that firewalls allow tcp port " + portOf(f.Addr) + localNetworkHint(runtime.GOOS)
 		}
 		return "this machine has no route to " + at, "check this machine's network: cable, Wi-Fi, VPN"
 	case dial.CauseTurnedAway:
@@ -61,6 +62,14 @@ func Why(f *dial.Failure) (text, hint string) {
 	}
 	text, _, _ = strings.Cut(f.Err.Error(), "\n")
 	return text, "compare the address with what meshnode status prints there"
+}
+
+// localNetworkHint names the permission without which macOS 15 reports every nearby machine as unreachable.
+func localNetworkHint(system string) string {
+	if system != "darwin" {
+		return ""
+	}
+	return "; on this Mac, allow meshnode in System Settings, under Privacy & Security, Local Network"
 }
 
 // explainProxy explains why an address is unreachable through a proxy too. err may be nil.

@@ -8,6 +8,9 @@ import (
 	"github.com/meshnode/meshnode/internal/testkit/drawn/story"
 )
 
+// StdinFlag is among the arguments of a Command whose standard input must be program.Input.
+const StdinFlag = "--stdin"
+
 // switches has the flags of the options that need no value from the story.
 var switches = map[story.Word]string{
 	story.Project: "--project", story.ProjectAll: "--project=all", story.AtOnce: "--jobs=1", story.Priority: "--priority=100",
@@ -28,6 +31,10 @@ func (p *player) submitArgs(j *model.Job) []string {
 		if flag := p.flag(j, option); flag != "" {
 			flags = append(flags, flag)
 		}
+	}
+
+	if j.Op.Has(story.Stdin) {
+		flags = append(flags, StdinFlag, "--env="+program.InputVariable+"=yes")
 	}
 
 	file := j.Script.File()

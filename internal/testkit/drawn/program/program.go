@@ -34,6 +34,14 @@ const (
 	Credential = "API_TOKEN"
 )
 
+// A script that has InputVariable exits at once with WrongInput, which the model never expects, unless its standard
+// input is Input.
+const (
+	InputVariable = "HAS_INPUT"
+	Input         = "fed"
+	WrongInput    = 4
+)
+
 // FailureStatus is the exit status of Exit and Flaky.
 const FailureStatus = 3
 

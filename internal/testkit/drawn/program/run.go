@@ -34,6 +34,7 @@ type Process struct {
 	Files          Files
 	Index          string // of the task in its array, or "0"
 	Getenv         func(name string) string
+	Stdin          string
 	Stdout, Stderr io.Writer
 	// Sleep reports whether the process may go on afterward.
 	Sleep func(time.Duration) bool
@@ -45,6 +46,9 @@ type Process struct {
 
 // Run interprets the script, and returns its exit status. Each line of its output is "SUBJECT: VALUE".
 func (s Script) Run(p Process) (status int) {
+	if p.Getenv(InputVariable) != "" && p.Stdin != Input {
+		return WrongInput
+	}
 	done := s.resume(p)
 	for i, step := range s.Steps {
 		number := i + 1

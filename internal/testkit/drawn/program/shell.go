@@ -26,6 +26,7 @@ func (s Script) Shell() string {
 		state = s.CheckpointFile()
 	}
 	fmt.Fprintf(&b, "#!/bin/sh\n# %s %t: %s\n", s.Name, s.OwnCheckpoint, FormatSteps(s.Steps))
+	fmt.Fprintf(&b, "[ -z \"$%s\" ] || [ \"$(cat)\" = %s ] || exit %d\n", InputVariable, Input, WrongInput)
 	fmt.Fprintf(&b, shellPrelude, IndexVariable, state, ResumeNote, ForeignSubject)
 
 	for i, step := range s.Steps {

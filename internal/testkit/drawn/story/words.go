@@ -60,6 +60,7 @@ const (
 	Ranks         Word = "ranks"   // two
 	Wait          Word = "wait"
 	JSON          Word = "json"
+	Stdin         Word = "stdin"  // every run fails unless it gets program.Input
 	Copies        Word = "copies" // =N: that many equal jobs, one after the other
 
 	// Durable makes a call with package call. Its value is "plain", "keyed", or "delayed" by Delay.
@@ -135,7 +136,7 @@ var (
 
 	jobOptions = []Word{
 		Project, ProjectAll, File, Return, OwnCheckpoint, Array, AtOnce, After, Tries, Priority, Preemptible, Cores, GPU, On,
-		Env, Timeout, Ranks, Wait, JSON, Copies,
+		Env, Timeout, Ranks, Wait, JSON, Copies, Stdin,
 	}
 	steps = stepWords(
 		program.Read, program.Write, program.Append, program.Remove, program.Checkpoint, program.Print, program.Token,
@@ -157,11 +158,11 @@ var lacks = map[Driver][]Word{
 var takes = map[Word][]Word{
 	Script: slices.Concat(jobOptions, steps),
 	Service: slices.Concat(
-		[]Word{Project, ProjectAll, File, Return, Array, Tries, Preemptible, Cores, GPU, On, Env},
+		[]Word{Project, ProjectAll, File, Return, Array, Tries, Preemptible, Cores, GPU, On, Env, Stdin},
 		stepWords(program.Read, program.Print, program.Token, program.Sleep),
 	),
 	Schedule: slices.Concat(
-		[]Word{Project, ProjectAll, File, Return, Array, Tries, Preemptible, Cores, GPU, On, Env, Wait},
+		[]Word{Project, ProjectAll, File, Return, Array, Tries, Preemptible, Cores, GPU, On, Env, Wait, Stdin},
 		steps,
 	),
 	Each: slices.Concat(
