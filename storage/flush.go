@@ -3,6 +3,8 @@ package storage
 import (
 	"sync"
 	"time"
+
+	"github.com/meshnode/meshnode/internal/base/lifetime"
 )
 
 const (
@@ -50,7 +52,7 @@ func (f *flusher) fire() {
 
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.next = time.Now().Add(flushShare * time.Since(start))
+	f.next = time.Now().Add(lifetime.RestFor(flushShare, time.Since(start)))
 	if f.timer != nil && f.timer.Stop() {
 		f.timer.Reset(max(flushAfter, time.Until(f.next)))
 	}

@@ -27,6 +27,8 @@ func TestSubmitAsItWouldRunHere(t *testing.T) {
 		{`echo é >word; LC_ALL=C submit --project=all -- 'wc -m <word'`, "3", "", "locale"},
 		{`LANG=xx_XX.UTF-8 submit --project=all -- 'echo $LANG'`, "C.UTF-8", "lacks the locale xx_XX.UTF-8", ""},
 		{`submit -- 'sleep 600 >/dev/null 2>&1 &'`, "", "which were killed: sleep", ""},
+		{`submit -- 'timeout 600 sleep 600 &'`, "", "which were killed: sleep, timeout", ""},
+		{`submit -- 'setsid sleep 600 >/dev/null 2>&1 &'`, "", "", killed},
 		{`submit -- 'sleep 600 & kill $!'`, "", "", killed},
 		{`submit --project=all -- no-such-program || true`, "", "add --file PATH and call it by that path", "./NAME"},
 	} {

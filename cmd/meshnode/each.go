@@ -109,7 +109,7 @@ var unsupportedOptions = []struct{ options, instead string }{
 	{"cat fifo", "with --pipe a command reads standard input, which it can save first: cat > x; COMMAND x"},
 	{"regexp recend-regexp", "--recstart and --recend take fixed strings"},
 	{"rrs remove-rec-sep", "record separators stay in the blocks; remove them in the command"},
-	{"csv", "--colsep splits at every separator, even inside quotes; convert the file to tab-separated values first"},
+	{"csv", "--colsep , --header : reads a CSV file that has a header"},
 	{"plus rpl U extensionreplace er basenamereplace bnr dirnamereplace dnr basenameextensionreplace bner seqreplace slotreplace parens",
 		"the replacement strings are {} {.} {/} {//} {/.} {#} {%} {1} and so on; compute others in the command, as in: x={}; echo \"${x%%.*}\""},
 	{"shuf", "shuffle first: shuf FILE | meshnode each ..."},

@@ -189,6 +189,22 @@ class TestLocks(unittest.TestCase):
         self.assertRaisesRegex(MeshError, "uv.lock cannot be followed.*conflict", self.sent, listings.named("uv.lock"))
         self.compare(listings.named("uv.lock", ["--extra=gpu"]), "uv", "sync", "--extra=gpu")
 
+    def test_a_package_from_elsewhere_keeps_what_it_needs(self):
+        self.write_uv_project()
+        self.run_tool("uv", "sync", *AS_MAC)
+        install(self.site, "tool", files={"tool.py": ""}, requires=["cocoa"])
+        self.assertIn("cocoa", self.sent(listings.named("uv.lock")))
+
+    def test_members_of_a_workspace_that_are_not_installed(self):
+        self.write_uv_project()
+        with open("pyproject.toml", "a") as root:
+            root.write("[tool.uv.workspace]\nmembers = ['member']\n")
+        (self.project / "member").mkdir()
+        member = "[project]\nname = 'member'\nversion = '1'\ndependencies = [\"helper; sys_platform == 'linux'\"]\n"
+        (self.project / "member" / "pyproject.toml").write_text(f"{member}optional-dependencies.plot = ['other']\n")
+        self.run_tool("uv", "sync", "--extra=plot", *AS_MAC)
+        self.compare(listings.named("uv.lock"), "uv", "sync", "--extra=plot")
+
     def test_what_a_lock_cannot_give(self):
         self.write_uv_project()
         self.run_tool("uv", "sync", *AS_MAC)

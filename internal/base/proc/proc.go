@@ -22,13 +22,13 @@ const Tick = 10 * time.Millisecond
 
 // Process is the state of a process.
 type Process struct {
-	PID, Parent, Group int
-	Name               string // of its program, abbreviated
-	Zombie             bool
-	Stopped            bool          // by a signal
-	CPU                time.Duration // user and system time so far
-	Reaped             time.Duration // the same for the descendants that have been waited for
-	Virtual, Resident  int64         // bytes
+	PID, Parent, Group, Session int
+	Name                        string // of its program, abbreviated
+	Zombie                      bool
+	Stopped                     bool          // by a signal
+	CPU                         time.Duration // user and system time so far
+	Reaped                      time.Duration // the same for the descendants that have been waited for
+	Virtual, Resident           int64         // bytes
 }
 
 // Path returns the path of a file in the directory of a process or thread.
@@ -49,6 +49,7 @@ func fromStat(s procfs.ProcStat) Process {
 		PID:      s.PID,
 		Parent:   s.PPID,
 		Group:    s.PGRP,
+		Session:  s.Session,
 		Zombie:   s.State == "Z" || s.State == "X",
 		Stopped:  s.State == "T",
 		CPU:      time.Duration(s.UTime+s.STime) * Tick,

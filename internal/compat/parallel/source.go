@@ -67,6 +67,8 @@ type Table struct {
 	Records  []Record
 	Padded   []int    // numbers of the empty sources that contribute an empty value, from 1
 	Warnings []string // about files that may not mean what their records say
+
+	misfit error // of a row that is wider than its header; see CheckNames
 }
 
 // HasCarriageReturn reports whether a value ends with one.
@@ -157,7 +159,11 @@ func (in Input) readSource(i int, r io.Reader, t *Table) ([]Record, error) {
 	}
 	records, err := format.records(l)
 	if err == nil && format.table {
-		names, records, err = fitToHeader(names, records)
+		records = slices.DeleteFunc(records, func(row Record) bool { return filled(row) == 0 })
+		misfit := checkWidths(names, records)
+		if t.misfit = cmp.Or(t.misfit, misfit); misfit == nil {
+			names = fitToHeader(names, records)
+		}
 	}
 	if format.isSpreadsheet() {
 		t.Warnings = append(t.Warnings, format.doubts(records)...)

@@ -48,23 +48,28 @@ func (f Format) isSpreadsheet() bool {
 	return isWhole && slices.ContainsFunc(usualSeparators, func(s separator) bool { return s.text == literal })
 }
 
-// fitToHeader gives each row of a table one value for each name. It drops the empty rows, and the empty columns
-// at the end.
-func fitToHeader(names Record, rows []Record) (Record, []Record, error) {
-	rows = slices.DeleteFunc(rows, func(row Record) bool { return filled(row) == 0 })
-	width := filled(names)
+// checkWidths fails if a row has more values than the header has names.
+func checkWidths(names Record, rows []Record) error {
 	for _, row := range rows {
 		if filled(row) > len(names) {
-			return nil, nil, fmt.Errorf("the row that starts with %.40q has %d columns, but the header %.40q has %d; "+
-				"remove any lines above the header, check --colsep, or put double quotes around a value that has the separator",
+			return fmt.Errorf("the row that starts with %.40q has %d columns, but the header %.40q has %d; remove any lines above "+
+				"the header, name every column, or put double quotes around a value that has the separator",
 				row[0], filled(row), names[0], len(names))
 		}
+	}
+	return nil
+}
+
+// fitToHeader gives all rows the same number of values, and returns as many names. It drops the empty columns at the end.
+func fitToHeader(names Record, rows []Record) Record {
+	width := filled(names)
+	for _, row := range rows {
 		width = max(width, filled(row))
 	}
 	for i, row := range rows {
 		rows[i] = append(row, make(Record, max(0, width-len(row)))...)[:width]
 	}
-	return names[:width], rows, nil
+	return names[:width]
 }
 
 // filled returns the number of columns up to the last that is not blank.

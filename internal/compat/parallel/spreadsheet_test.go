@@ -24,7 +24,6 @@ func TestListsOfOtherSystems(t *testing.T) {
 		{table, "\ufeff\"s\",\"n\"\r\n\"a,\"\"b\"\"\",1\r\n\"\",\r\n", `["s" "n"] [["a,\"b\"" "1"]]`},
 		{table, "s,n\n\"a, b\",1\n\"c\" d,2\n", `["s" "n"] [["a, b" "1"] ["\"c\" d" "2"]]`},
 		{table, "\r,,\rs,n,,\ra\r,,\r\rb,2,,\r", `["s" "n"] [["a" ""] ["b" "2"]]`},
-		{table, "Title\ns,n\n", "remove any lines above the header"},
 		{lines, "a\rb\r", `[] [["a"] ["b"]]`},
 		{Format{End: '\n', Columns: table.Columns}, "s\n\"a\"\n\n", `["s"] [["\"a\""] [""]]`},
 		{table, "\"s\"\n\"a\nb\"\n", "does not end on its line"},
@@ -57,6 +56,9 @@ func TestNamesThatAreNoColumns(t *testing.T) {
 	table := &Table{Names: []string{"Shop Name", "n"}, Records: []Record{{"city", "1"}}}
 	for template, want := range map[string]string{
 		"echo {shop_name/}":                   `spells it "Shop Name"`,
+		"echo {shop name}":                    `spells it "Shop Name"`,
+		"echo {N} {n}":                        "{N} is not a column, and stays",
+		"awk '{city}' {1}":                    "{city} is not a column, and stays",
 		"echo {city}":                         "the first line is not the header",
 		"echo {n} {city}":                     "{city} is not a column, and stays",
 		"awk '{print}' {n} ${x} {a,b} {} {x}": "[] <nil>",
@@ -65,5 +67,19 @@ func TestNamesThatAreNoColumns(t *testing.T) {
 		if got := fmt.Sprint(warnings, err); !strings.Contains(got, want) {
 			t.Errorf("%s: got %s, want %s", template, got, want)
 		}
+	}
+}
+
+func TestRowsWiderThanTheHeader(t *testing.T) {
+	in := Input{Sources: []Source{{File: "t"}}, Format: Format{End: '\n', Text: true, Columns: regexp.MustCompile(",")}, Header: true}
+	table, err := in.Read(func(string) (io.ReadCloser, error) { return io.NopCloser(strings.NewReader("s,n\nrow,a,1\n")), nil })
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := table.CheckNames("echo {s}", ""); !strings.Contains(fmt.Sprint(err), "has 3 columns") {
+		t.Errorf("a name that would get its neighbor's value: got %v", err)
+	}
+	if warnings, err := table.CheckNames("echo {3}", ""); err != nil || len(warnings) != 1 {
+		t.Errorf("a column by its number: got %q and %v, want one warning", warnings, err)
 	}
 }

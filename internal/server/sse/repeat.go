@@ -36,7 +36,7 @@ func Repeat(every time.Duration, h http.HandlerFunc) http.HandlerFunc {
 				return
 			}
 			last = one.body.Bytes()
-			lifetime.Sleep(r.Context(), max(every, backoffFactor*time.Since(began)))
+			lifetime.Sleep(r.Context(), max(every, lifetime.RestFor(backoffFactor, time.Since(began))))
 		}
 	}
 }

@@ -99,7 +99,7 @@ func (w *cached[T]) refresh(ctx context.Context) {
 	}
 	w.next = began.Add(w.interval)
 	if w.expensive {
-		w.next = began.Add(max(w.interval, backoffFactor*took))
+		w.next = began.Add(max(w.interval, lifetime.RestFor(backoffFactor, took)))
 	}
 	close(w.busy)
 	w.busy = nil

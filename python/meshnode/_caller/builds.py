@@ -185,12 +185,26 @@ def _add_packages(build: Build, needs: Needs) -> None:
         build.defies_listing = uv_command.available()  # without uv, workers are expected to have their own packages
     else:
         failures: _Failures = {}
+        listed = _with_needs_of_others(listed, needs.installed, build.platform)
         _add_listed(build, needs, listed, failures)
         _add_unlisted(build, needs, listed, failures)
         for reason, names in failures.items():
             remedy = "Remove the package, choose a version with a wheel for that platform, or install it on the node"
             build.problems.append(f"{first_few(names)}: {reason}. {remedy}.")
     build.lacks_packages = bool(build.problems)
+
+
+def _with_needs_of_others(listed: Resolution, installed: Mapping[str, Distribution], platform: Platform) -> Resolution:
+    """Keeps a package that the listing has only for this machine, if one that was installed by hand needs it there."""
+    users = [name for name in installed if name not in listed.here]
+    kept = {}
+    for user in users:
+        for name, line in distributions.requirements(installed[user].info):
+            is_left_out = name in listed.here and name not in listed.there and name not in kept
+            if is_left_out and name in installed and markers.applies(line, platform):
+                kept[name] = listed.here[name]
+                users.append(name)
+    return listed._replace(there={**listed.there, **kept})
 
 
 def _add_listed(build: Build, needs: Needs, listed: Resolution, failures: _Failures) -> None:

@@ -125,25 +125,45 @@ class Lock(Listing):
         names = frozenset(map(distributions.normalize, re.findall(r'(?m)^name = "(.+)"', self.text)))
         return Resolution(self.title, here, there, names, self._access(options, worker))
 
+    @functools.cached_property
+    def versions(self) -> dict[str, str]:
+        """The version of each installed distribution."""
+        return {name: d.version for name, d in distributions.read_all(modules.sites()).items()}
+
     def _installed_options(self, options: list[str]) -> list[str]:
         here = wheel_tags.current()
         base = self._export([], here)
-        versions = {name: d.version for name, d in distributions.read_all(modules.sites()).items()}
 
-        def is_installed(option: str) -> bool:
+        def additions(option: str) -> list[Entry]:
             try:
-                added = [entry for name, entry in self._export([option], here).items() if base.get(name) != entry]
+                return [entry for name, entry in self._export([option], here).items() if base.get(name) != entry]
             except UnavailableError:  # it conflicts with one of the user's flags, or is not for this machine
-                return False
-            return bool(added) and all(e.name in versions and e.version in ("", versions[e.name]) for e in added)
+                return []
 
         with ThreadPoolExecutor(_PARALLEL) as threads:
-            answers = list(threads.map(is_installed, options))
-        return [option for option, answer in zip(options, answers) if answer]
+            added = dict(zip(options, threads.map(additions, options)))
+        present = {o: own for o, own in added.items() if own and all(entry.name in self.versions for entry in own)}
+
+        # Another version does not count against an option, unless a further one has the installed version.
+        def differs(entry: Entry) -> bool:
+            return entry.version not in ("", self.versions[entry.name])
+
+        explained = {entry.name for own in present.values() for entry in own if not differs(entry)}
+        return [o for o, own in present.items() if not any(differs(e) and e.name in explained for e in own)]
 
 
 class UvLock(Lock):
     """A uv.lock, or the lock of a script."""
+
+    def _members(self) -> list[str]:
+        """Returns the flags for the installed members of a workspace. Its root counts if that cannot be installed."""
+        listed = re.search(r"(?m)^\[manifest\]\nmembers = \[([^]]*)\]", self.text)
+        members = re.findall(r'"(.+?)"', listed[1]) if listed else []
+        root = re.findall(r'(?m)^name = "(.+)"\n(?:version = .*\n)?source = \{ virtual = "\." \}', self.text)
+        installed = [name for name in members if name in self.versions or name in root]
+        if members and len(installed) in (0, len(members)):
+            return ["--all-packages"]
+        return [f"--package={name}" for name in installed]
 
     def _options(self) -> list[str]:
         packages = self.text.split("\n[[package]]\n")
@@ -154,9 +174,7 @@ class UvLock(Lock):
         return [*(f"--extra={name}" for name in sorted(extras)), *(f"--group={name}" for name in sorted(groups))]
 
     def _export(self, options: Sequence[str], platform: Platform) -> dict[str, Entry]:
-        scope = ["--no-default-groups", *self.flags, *options]
-        if "members" in _keys(self.text, "manifest"):
-            scope.append("--all-packages")
+        scope = ["--no-default-groups", *self._members(), *self.flags, *options]
         if self.title != "uv.lock":
             scope = ["--script", self.path.removesuffix(".lock")]
         command = ["export", "--quiet", "--frozen", "--offline", "--format", "pylock.toml", "--python", sys.executable]

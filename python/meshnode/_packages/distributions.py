@@ -141,7 +141,7 @@ def read_text(directory: str, name: str) -> str | None:
 
 def recorded(info: str) -> list[str]:
     """Returns the paths in a distribution's RECORD, except bytecode caches and those outside its root."""
-    return list(_recorded(read_text(info, "RECORD") or ""))
+    return list(_recorded(_record_text(info)))
 
 
 @functools.lru_cache(maxsize=256)
@@ -183,7 +183,13 @@ def edited_sources(distribution: Distribution) -> list[str]:
 
 
 def _record(info: str) -> dict[str, str]:
-    return _parse_record(read_text(info, "RECORD") or "")
+    return _parse_record(_record_text(info))
+
+
+def _record_text(info: str) -> str:
+    """Poetry records the files of an editable installation by their absolute paths."""
+    text, root = read_text(info, "RECORD") or "", os.path.dirname(info)
+    return f"\n{text}".replace(f"\n{root}/", "\n")[1:]
 
 
 def _parse_record(text: str) -> dict[str, str]:

@@ -41,6 +41,9 @@ func (s *script) command(words []string) {
 		s.uv(args)
 	case "poetry", "pdm", "pixi":
 		s.needsCommands = true
+		if program != "pixi" && len(args) > 0 && (args[0] == "install" || args[0] == "sync") {
+			s.noteSelection(program, args[1:])
+		}
 		if target := projectEnvironment(s.current); target != "" && len(args) > 0 && args[0] == "run" {
 			s.activations = append(s.activations, activation{target: target, implied: true})
 		}
@@ -151,7 +154,7 @@ func (s *script) uv(args []string) {
 	if len(args) == 0 || (args[0] != "run" && args[0] != "sync") {
 		return
 	}
-	command := s.noteSelection(args[1:])
+	command := s.noteSelection("uv", args[1:])
 	if args[0] != "run" {
 		return
 	}
@@ -164,16 +167,27 @@ func (s *script) uv(args []string) {
 	}
 }
 
-// noteSelection notes the extras and groups among uv's options, and returns the words after those options.
-func (s *script) noteSelection(words []string) []string {
+// selectors maps the options with which uv, Poetry and PDM name extras and groups to those of uv.
+var selectors = map[string]string{
+	"--extra": "--extra", "--extras": "--extra", "-E": "--extra", "--group": "--group", "--with": "--group", "-G": "--group",
+}
+
+// noteSelection notes the extras and groups among a tool's options, and returns the words after those options.
+func (s *script) noteSelection(tool string, words []string) []string {
 	for ; len(words) > 0 && strings.HasPrefix(words[0], "-"); words = words[1:] {
-		flag := words[0]
-		if (flag == "--extra" || flag == "--group") && len(words) > 1 {
+		option, value, hasValue := strings.Cut(words[0], "=")
+		selector, takesNames := selectors[option]
+		if takesNames && !hasValue && len(words) > 1 {
 			words = words[1:]
-			flag += "=" + words[0]
+			value = words[0]
 		}
-		if selectionFlag.MatchString(flag) && !slices.Contains(s.selection, flag) {
-			s.selection = append(s.selection, flag)
+		switch {
+		case option == "--all-extras" || option == "--all-groups":
+			s.selection = append(s.selection, option)
+		case takesNames && (tool != "uv" || option != "--with"): // which names a package there
+			for _, name := range selectedName.FindAllString(value, -1) {
+				s.selection = append(s.selection, selector+"="+name)
+			}
 		}
 	}
 	return words

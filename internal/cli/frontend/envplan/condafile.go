@@ -89,8 +89,8 @@ func (m machine) describedBy(file, shown string) (string, error) {
 // describes a conda environment that is missing, in which case the source is only a substitute.
 func (m machine) ownEnvironment(dir string) (string, error) {
 	own := projectEnvironment(dir)
-	if own == "" && exists(dir, PixiLock) {
-		return "", errors.New("the environment of pixi.lock does not exist yet; run pixi install")
+	if own == "" && (exists(dir, PixiLock) || exists(dir, "pixi.toml")) {
+		return "", errors.New("the project's pixi environment does not exist yet; run pixi install")
 	}
 	at := slices.IndexFunc(condaFiles, func(name string) bool { return exists(dir, name) })
 	if at < 0 || isEnvironment(own) {

@@ -32,16 +32,12 @@ func (p *planner) checkDownloads() {
 		if !p.mayRun(tool) || !tool.Downloads(r.Dir) || p.sendsPath(cache) {
 			continue
 		}
-		flag, first := "--file "+p.fromHome(cache), ""
+		flag, first := "--file "+p.fromHome(cache), "if it has not been built here, run "+tool.Fetch+"; then "
 		switch r.Network() {
 		case MayHaveNetwork:
 			continue
 		case NetworkOnRequest:
-			flag = "--network"
-		case NoNetwork:
-			if !exists(cache) {
-				first = "run " + tool.Fetch + ", and "
-			}
+			flag, first = "--network", ""
 		}
 		p.Flags = append(p.Flags, flag)
 		p.problemf("%s cannot download the dependencies of %s, because the job has no network; %sadd %s", tool.Name, tool.List, first, flag)

@@ -34,3 +34,11 @@ func TestTheFlagForDependenciesIsNamed(t *testing.T) {
 		}
 	}
 }
+
+func TestExtrasAndGroupsOfTheScript(t *testing.T) {
+	const code = `uv run --with six --extra a x --group no; poetry install -E "b a" --with=c,d; pdm sync -G e; uv sync --all-groups`
+	p := Make(t.Context(), Request{Words: []string{code}, IsCommand: true, Dir: t.TempDir()})
+	if got, want := strings.Join(p.Selection, " "), "--all-groups --extra=a --extra=b --group=c --group=d --group=e"; got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+}

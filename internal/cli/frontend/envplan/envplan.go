@@ -44,7 +44,7 @@ type Plan struct {
 	Project string   // the directory that --project sends
 	Shell   Shell
 	Paths   []string // the absolute paths of Source and Extra
-	// Selection has the flags with which the script asks uv for extras and groups, such as --extra=gpu.
+	// Selection has the extras and groups that the script asks its tool for, as flags of uv such as --extra=gpu.
 	Selection []string
 	// Require selects the workers for whose platform the environments must be built.
 	Require protocol.Require
@@ -99,7 +99,7 @@ func Make(ctx context.Context, r Request) Plan {
 	p.Source, _ = p.find(r.Source, r.Dir) // sending it reports the error
 	p.Extra = slices.Clone(r.Extra)
 	p.Require = r.Require
-	p.Selection = s.selection
+	p.Selection = slices.Compact(slices.Sorted(slices.Values(s.selection)))
 	if r.Project {
 		p.Project = r.Dir
 	}

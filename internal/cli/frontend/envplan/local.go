@@ -22,7 +22,7 @@ const (
 // usualRoots are where installers put conda, below the home directory.
 var usualRoots = []string{".conda", "miniforge3", "miniconda3", "anaconda3", "mambaforge", "micromamba", ".local/share/mamba"}
 
-var declaresProject = regexp.MustCompile(`(?m)^\[(project|tool\.uv\.workspace|tool\.poetry)\]`)
+var declaresProject = regexp.MustCompile(`(?m)^\[(project|tool\.uv\.workspace)\]`)
 
 // IsConda reports whether a directory is a conda environment.
 func IsConda(prefix string) bool { return prefix != "" && exists(prefix, "conda-meta") }
@@ -69,7 +69,7 @@ func projectEnvironment(dir string) string {
 	if prefix := filepath.Join(dir, PixiEnvironment); IsConda(prefix) {
 		return prefix
 	}
-	if file := filepath.Join(dir, ProjectFile); declaresProject.Match(readHead(file)) {
+	if file := filepath.Join(dir, ProjectFile); declaresProject.Match(readHead(file)) || exists(dir, "poetry.lock") {
 		return file
 	}
 	return ""

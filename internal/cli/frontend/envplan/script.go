@@ -23,11 +23,11 @@ var (
 	startupFile = regexp.MustCompile(`(^|/)(\.bashrc|\.bash_profile|\.profile|bashrc|bash\.bashrc|etc/profile|init/(ba)?sh)$|(^|/)profile\.d/`)
 	condaRoot   = regexp.MustCompile(`(conda|forge)\d?$`)
 
-	inlineBlock   = regexp.MustCompile(`(?m)^# /// script\r?$`)
-	shellLine     = regexp.MustCompile(`^#!\s*\S*/(?:env (?:-S )?)?(\w*sh)\b(.*)`)
-	codeFlag      = regexp.MustCompile(`^-[a-z]*c$`)
-	selectionFlag = regexp.MustCompile(`^--(all-extras|all-groups|(extra|group)=[\w.-]+)$`)
-	loginFlag     = regexp.MustCompile(`\s(-[a-z]*l[a-z]*|--login)\b`)
+	inlineBlock  = regexp.MustCompile(`(?m)^# /// script\r?$`)
+	shellLine    = regexp.MustCompile(`^#!\s*\S*/(?:env (?:-S )?)?(\w*sh)\b(.*)`)
+	codeFlag     = regexp.MustCompile(`^-[a-z]*c$`)
+	selectedName = regexp.MustCompile(`[\w:][\w.-]*`)
+	loginFlag    = regexp.MustCompile(`\s(-[a-z]*l[a-z]*|--login)\b`)
 )
 
 // activation is a command with which a script enters an environment.

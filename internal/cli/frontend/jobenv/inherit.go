@@ -69,8 +69,10 @@ func Inherit(spec *api.JobSpec, script string, export Export, environ []string) 
 	h := &heir{spec: spec, local: map[string]string{}, taken: map[string]bool{}}
 	for _, pair := range environ {
 		name, value, _ := strings.Cut(pair, "=")
-		// An image has its own locales, and only macOS has one of the name UTF-8.
-		isNeedless := shellcmd.IsLocaleVar(name) && (export.InImage || value == "UTF-8" || pair == shellcmd.DefaultLocale)
+		if pair == "LC_CTYPE=UTF-8" { // only macOS has a locale of that name
+			value = "C.UTF-8"
+		}
+		isNeedless := shellcmd.IsLocaleVar(name) && (export.InImage || pair == shellcmd.DefaultLocale) // an image has its own
 		if variableName.MatchString(name) && (!isNeedless || slices.Contains(export.Items, name)) {
 			h.local[name] = value
 		}

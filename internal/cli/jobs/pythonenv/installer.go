@@ -112,13 +112,6 @@ func (i *installer) withUV(ctx context.Context) error {
 	return i.run(ctx, "uv", append([]string{"sync", "--quiet", "--frozen"}, i.selection...)...)
 }
 
-// isOutdated runs one of uv's checks.
-func (i *installer) isOutdated(ctx context.Context, check []string) bool {
-	const outdated = 1 // uv's status; 2 means that it could not tell
-	failed, ok := errors.AsType[*exec.ExitError](i.command(ctx, "uv", append(check, "--offline")...).Run())
-	return ok && failed.ExitCode() == outdated
-}
-
 // withoutLock installs what uv sync would, which itself would leave a lock in the project.
 func (i *installer) withoutLock(ctx context.Context) error {
 	i.listing = filepath.Join(i.project, envplan.ProjectFile)
@@ -127,6 +120,9 @@ func (i *installer) withoutLock(ctx context.Context) error {
 		return err
 	}
 	described := pyproject(text)
+	if strings.Contains(string(text), "[tool.poetry.group.") {
+		fmt.Fprintln(i.stderr, "meshnode: warning: Poetry's groups are installed only from a lock; run poetry lock first")
+	}
 	i.selection = described.spellOut(i.selection)
 
 	if err := i.whenChanged(func() error { return i.run(ctx, "uv", "venv", "--quiet", i.prefix) }); err != nil {
@@ -141,13 +137,13 @@ func (i *installer) withoutLock(ctx context.Context) error {
 
 // withPoetry uses the environment that Poetry has for the project, or else has it make one in the cache.
 func (i *installer) withPoetry(ctx context.Context) error {
-	if own := i.poetryEnvironment(ctx); own != "" {
+	if own := i.poetryEnvironment(ctx); hasPackages(own) { // poetry lock leaves an empty one
 		i.prefix = own
 		return nil
 	}
 	i.variables = append(i.variables,
 		"POETRY_VIRTUALENVS_PATH="+i.prefix, "POETRY_VIRTUALENVS_CREATE=true", "POETRY_VIRTUALENVS_IN_PROJECT=false")
-	if err := i.whenChanged(func() error { return i.run(ctx, "poetry", "--no-interaction", "install") }); err != nil {
+	if err := i.whenChanged(func() error { return i.run(ctx, "poetry", i.poetryInstall()...) }); err != nil {
 		return err
 	}
 	if i.prefix = i.poetryEnvironment(ctx); i.prefix == "" {
@@ -167,16 +163,16 @@ func (i *installer) poetryEnvironment(ctx context.Context) string {
 // withPDM uses the environment that PDM has recorded for the project, or else has it fill one in the cache.
 func (i *installer) withPDM(ctx context.Context) error {
 	recorded, _ := os.ReadFile(filepath.Join(i.project, ".pdm-python")) // it exists once PDM has run there
-	if own := filepath.Dir(filepath.Dir(strings.TrimSpace(string(recorded)))); isVirtual(own) {
+	if own := filepath.Dir(filepath.Dir(strings.TrimSpace(string(recorded)))); isVirtual(own) && hasPackages(own) {
 		i.prefix = own
 		return nil
 	}
-	i.variables = append(i.variables, "PDM_PYTHON="+filepath.Join(i.prefix, "bin", "python"), "PDM_CHECK_UPDATE=false")
+	i.variables = append(i.variables, pdmVariables(i.prefix)...)
 	return i.whenChanged(func() error {
 		if err := i.run(ctx, "python3", "-m", "venv", "--without-pip", i.prefix); err != nil {
 			return err
 		}
-		return i.run(ctx, "pdm", "sync")
+		return i.run(ctx, "pdm", i.pdmSync()...)
 	})
 }
 
@@ -202,7 +198,7 @@ func (i *installer) withPip(ctx context.Context) error {
 
 // whenChanged makes the environment anew, unless that has succeeded for the project's current description.
 func (i *installer) whenChanged(create func() error) error {
-	current := []byte(i.listing)
+	current := fmt.Append(nil, i.listing, i.selection)
 	for _, path := range []string{i.listing, filepath.Join(i.project, envplan.ProjectFile), filepath.Join(i.project, ".python-version")} {
 		text, _ := os.ReadFile(path) // the tool reports a file that it needs
 		current = append(current, text...)

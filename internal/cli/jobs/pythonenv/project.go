@@ -9,7 +9,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -49,7 +48,7 @@ func installProject(ctx context.Context, project string, selection []string, std
 		return parts{}, err
 	}
 	python, err := pyrun.Interpreter(i.prefix)
-	return parts{interpreter: python, project: project, listing: i.listing, selection: i.selection}, err
+	return parts{isFresh: strings.HasPrefix(i.prefix, prefix), interpreter: python, project: project, listing: i.listing, selection: i.selection}, err
 }
 
 // lockProject waits until no other command installs a project. It has no timeout, because two installers would
@@ -91,26 +90,4 @@ func (s *sender) preferUV(ctx context.Context, script string) (string, error) {
 		return "", fmt.Errorf("uv could not find its environment: %w", err)
 	}
 	return filepath.Dir(filepath.Dir(strings.TrimSpace(string(python)))), nil
-}
-
-// checkLock warns if "uv run" or "pixi run" would first change the project's own environment, as a task cannot.
-func (s *sender) checkLock(ctx context.Context, prefix string) {
-	switch {
-	case prefix == filepath.Join(s.project, envplan.PixiEnvironment):
-		if isNewer(filepath.Join(s.project, envplan.PixiLock), filepath.Join(prefix, "conda-meta", "pixi")) {
-			s.warnf("%s is newer than its environment, which is sent as it is; run pixi install first", envplan.PixiLock)
-		}
-	case prefix == filepath.Join(s.project, envplan.DefaultName) && exists(filepath.Join(s.project, uvLock)):
-		i := installer{project: s.project, prefix: prefix}
-		if i.isOutdated(ctx, slices.Concat([]string{"sync", "--check", "--inexact", "--no-dev"}, s.selection)) {
-			s.warnf("%s lacks what %s or %s asks for, and is sent as it is; run %s first", envplan.DefaultName,
-				envplan.ProjectFile, uvLock, strings.Join(append([]string{"uv sync"}, s.selection...), " "))
-		}
-	}
-}
-
-func isNewer(path, other string) bool {
-	a, errA := os.Stat(path)
-	b, errB := os.Stat(other)
-	return errA == nil && errB == nil && a.ModTime().After(b.ModTime())
 }

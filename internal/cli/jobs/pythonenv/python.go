@@ -56,7 +56,7 @@ func (s *sender) sendPython(ctx context.Context, parts parts) error {
 	if err != nil {
 		return err
 	}
-	if s.project != "" {
+	if s.project != "" && !parts.isFresh {
 		s.checkLock(ctx, r.Prefix)
 	}
 	s.launcher.Sites = r.Sites

@@ -123,11 +123,13 @@ func (s *sender) send(ctx context.Context, plan envplan.Plan) error {
 	}
 	if ofScript != "" {
 		parts.listing = source
+		parts.isFresh = true
 	} else {
 		parts.selection = s.selection
 	}
 
 	if parts.tools != "" {
+		s.checkLock(ctx, parts.tools)
 		err = s.sendWhole(ctx, parts.tools, envspec.CondaVar)
 	}
 	if err == nil && parts.project != "" {

@@ -15,6 +15,7 @@ type parts struct {
 	project      string // the directory of a pyproject.toml, whose environment is yet to be made
 	requirements string // a file to install for the interpreter, in place of its own packages
 
+	isFresh   bool     // its tool has just brought it up to date
 	listing   string   // the file that the interpreter's packages were installed from, if that is known
 	selection []string // uv's flags for the extras and groups of that file
 }

@@ -50,7 +50,7 @@ func (t *Tree) Run(ctx context.Context) {
 			began := time.Now()
 			dirs, err := parentsOf(ctx, t.scanLocal)
 			t.logFailure(ctx, "failed to look for orphans", err)
-			rested = time.Now().Add(sweepShare * time.Since(began))
+			rested = time.Now().Add(lifetime.RestFor(sweepShare, time.Since(began)))
 			t.orphans.repair(ctx, dirs)
 			sweep.Reset(sweepEvery)
 		case <-repin.C:

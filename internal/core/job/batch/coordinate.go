@@ -13,7 +13,7 @@ import (
 
 const (
 	// dependencyPoll is the minimum pause between two rounds of queries for dependencies. After a
-	// round that took t, the pause is at least dependencyRest*t, which bounds the cost of long chains.
+	// round that took t, the pause is about dependencyRest*t, which bounds the cost of long chains.
 	dependencyPoll = time.Second
 	dependencyRest = 4
 	// renewEvery is how often the leases of inputs are checked. It is well below the interval of
@@ -35,7 +35,7 @@ func (s *Service) pollDependencies(ctx context.Context) {
 				s.Coordinators.ObserveDependency(ctx, job, nil)
 			}
 		})
-		pause = max(dependencyPoll, dependencyRest*time.Since(began))
+		pause = max(dependencyPoll, lifetime.RestFor(dependencyRest, time.Since(began)))
 	}
 }
 

@@ -46,7 +46,7 @@ func (s *Service) keepInherited(ctx context.Context) {
 
 		finder := &ancestorFinder{service: s}
 		fanout.Each(parallelQueries, due, func(_ int, h *heir) { h.check(ctx, finder) })
-		rest = max(dependencyPoll, dependencyRest*time.Since(began))
+		rest = max(dependencyPoll, lifetime.RestFor(dependencyRest, time.Since(began)))
 
 		outdated := slices.DeleteFunc(due, func(h *heir) bool { return !h.outdated })
 		fanout.Each(parallelQueries, outdated, func(_ int, h *heir) {

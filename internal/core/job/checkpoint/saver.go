@@ -59,6 +59,8 @@ type saver struct {
 
 	seen    listing // the checkpoint as it was last observed, or else restored
 	changes uint64  // how often seen has changed
+	// seenStdout is the size of the standard output when seen was first captured, or nil before that.
+	seenStdout *int64
 
 	pending *capture
 	staged  *snapshot
@@ -153,6 +155,7 @@ func (v *saver) observe(ctx context.Context, flush program.Flush) error {
 	}
 	if !v.seen.sameState(state) {
 		v.changes++
+		v.seenStdout = nil
 	}
 	v.seen = state
 
@@ -198,7 +201,11 @@ func (v *saver) capture(ctx context.Context, flush program.Flush, state listing,
 		return nil, err
 	}
 	c.stdoutBefore = v.spool.size()
-	c.stdoutAhead = v.spool.wroteAfter(state.changed().Add(quietFile))
+	if v.seenStdout == nil {
+		v.seenStdout = new(c.stdoutBefore)
+	}
+	hasGrownSince := c.stdoutBefore > *v.seenStdout // a checkpoint is captured again if it could not be saved
+	c.stdoutAhead = hasGrownSince || v.spool.wroteAfter(state.changed().Add(quietFile))
 	c.stdoutLacks = !whole
 	return c, nil
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/meshnode/meshnode/internal/base/lifetime"
 	"github.com/meshnode/meshnode/internal/core/data/replica"
 	"github.com/meshnode/meshnode/internal/core/job/executor"
 	"github.com/meshnode/meshnode/internal/core/job/service"
@@ -325,7 +326,7 @@ func (l *loop) locateSplits(began time.Time, j *job) {
 	l.background(func(ctx context.Context) func(time.Time) {
 		splits := l.Replicas.JobInputs.FindSplits(ctx, m)
 		return func(now time.Time) {
-			j.located = now.Add(restFactor * now.Sub(began))
+			j.located = now.Add(lifetime.RestFor(restFactor, now.Sub(began)))
 			j.coordinator.SetSplits(splits)
 		}
 	})

@@ -36,7 +36,7 @@ func WatchDisk(dir string, limit int64, done <-chan struct{}) <-chan string {
 				exceeded <- why
 				return
 			}
-			pause = max(diskInterval, diskPauseFactor*time.Since(began))
+			pause = max(diskInterval, lifetime.RestFor(diskPauseFactor, time.Since(began)))
 		}
 	}()
 	return exceeded

@@ -15,15 +15,15 @@ const (
 )
 
 // noteAbandoned records the programs that a successful command has left running, as with &. A daemon, which has left
-// the command's process group, is meant to outlive its caller, and has no results.
+// the command's session, is meant to outlive its caller, and has no results.
 func (c *process) noteAbandoned(state *os.ProcessState) {
 	if state == nil || !state.Success() || c.terminal || c.t.Single != nil || c.t.Stopped() {
 		return
 	}
-	running := programsInGroup(c.cmd.Process.Pid)
+	running := backgroundPrograms(c.cmd.Process.Pid)
 	for deadline := time.Now().Add(lastGrace); len(running) > 0 && time.Now().Before(deadline); {
 		time.Sleep(lastPoll)
-		running = programsInGroup(c.cmd.Process.Pid)
+		running = backgroundPrograms(c.cmd.Process.Pid)
 	}
 	slices.Sort(running)
 	for _, name := range slices.Compact(running) {

@@ -70,13 +70,15 @@ func signalAll(_ int, signals ...syscall.Signal) bool {
 	return len(live) > 0
 }
 
-// programsInGroup returns the names of the live descendants that are in a command's process group.
-func programsInGroup(group int) (names []string) {
+// backgroundPrograms returns the names of the live descendants that have not started a session of their own.
+func backgroundPrograms(group int) (names []string) {
 	if !hasChildren() {
 		return nil
 	}
+	self, _ := proc.Read(os.Getpid()) // without /proc, there are no descendants either
 	for _, p := range descendants() {
-		if inGroup(p, group) && !p.Zombie {
+		isHelper := p.Name == self.Name && !inGroup(p, group)
+		if (p.Session == self.Session || p.Session == group) && !p.Zombie && !isHelper {
 			names = append(names, p.Name)
 		}
 	}

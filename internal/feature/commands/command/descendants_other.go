@@ -33,7 +33,7 @@ func signalAll(group int, signals ...syscall.Signal) (found bool) {
 	return found
 }
 
-func programsInGroup(group int) []string {
+func backgroundPrograms(group int) []string {
 	if unix.Kill(-group, 0) != nil {
 		return nil
 	}

@@ -42,7 +42,7 @@ _mn_project_tool() {
     shift
     case ${1-} in run | install | sync) [ -z "${MESHNODE_ACTIVE-}" ] || _mn_answers=true ;; esac
     if _mn_find_real "$_mn_tool" && ! { $_mn_answers && $_mn_replaces_uv; }; then exec "$_mn_real" "$@"; fi
-    $_mn_answers || _mn_stop "$_mn_tool ${1-}: this node has no $_mn_tool; with --project, $_mn_tool run uses your environment"
+    $_mn_answers || _mn_stop "$_mn_tool ${1-}: this node has no $_mn_tool; $_mn_tool run works only if the job has your environment"
     [ "$1" = run ] || exit 0
     shift
     while :; do
