@@ -22,7 +22,7 @@ const maxInline = 16 << 10
 // their disks. The job then needs neither this program nor this node. It waits up to seven days for a node that has the
 // function, and is kept for seven more.
 //
-// If a function submits a job without a Key and is then canceled before it returns, the job is canceled too.
+// If a function submits a job without a Key, and is canceled before it has succeeded, the job is canceled too.
 //
 // Submit takes the options Tries, Priority, Key, After, Timeout and Require. It fails with api.ErrInput, and with
 // api.ErrNoCapableNode if no member has the function. After any other error the job may exist; with a Key, it is safe to
@@ -59,7 +59,7 @@ func submit[Out any](ctx context.Context, n Host, r request) (*Job[Out], error) 
 	c := core.Of(n)
 	id, err := r.submit(ctx, c)
 	if id.Defined() && r.call.Key == "" { // the parent's next run could not find it; after an error, it may have started
-		scope.IfCanceled(ctx, func() { c.Group.Run(func(ctx context.Context) { c.Maps.Abandon(ctx, id) }) })
+		scope.AddChild(ctx, id, c.Maps.Adopt)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("calling %s: %w", r.name, err)

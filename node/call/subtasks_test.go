@@ -232,6 +232,9 @@ func TestWhichChildJobsEndWithTheirParent(t *testing.T) {
 	child := call.Define("child@1", func(ctx context.Context, _ int) (int, error) { return 0, nap(ctx, time.Minute) })
 	var ids sync.Map
 	parent := call.Define("parent@1", func(ctx context.Context, name string) (int, error) {
+		if call.Attempt(ctx) > 1 {
+			return 0, nap(ctx, time.Hour)
+		}
 		for kind, option := range map[string]call.Option{"plain": {}, "keyed": call.Key(name)} {
 			job, err := child.Submit(ctx, call.Node(ctx), 0, option)
 			if err != nil {
@@ -242,17 +245,25 @@ func TestWhichChildJobsEndWithTheirParent(t *testing.T) {
 		if name == "canceled" {
 			return 0, nap(ctx, time.Hour)
 		}
+		if name == "failed" {
+			return 0, errors.New("not yet")
+		}
 		return 0, nil
 	})
-	simulateWith(t, testnet.Config{Nodes: 1, Slots: 5, Funcs: call.Funcs(parent, child)}, func(t *testing.T, ctx context.Context, net *testnet.Net) {
+	simulateWith(t, testnet.Config{Nodes: 1, Slots: 8, Funcs: call.Funcs(parent, child)}, func(t *testing.T, ctx context.Context, net *testnet.Net) {
 		n := net.Node(0)
 		must(run(ctx, parent, n, "ended"))(t)
-		job := must(parent.Submit(ctx, n, "canceled"))(t)
-		time.Sleep(5 * time.Second)
-		if err := job.Cancel(ctx); err != nil {
-			t.Fatal(err)
+		for _, name := range []string{"canceled", "failed"} {
+			job := must(parent.Submit(ctx, n, name, call.Tries(2)))(t)
+			time.Sleep(5 * time.Second)
+			if err := job.Cancel(ctx); err != nil {
+				t.Fatal(err)
+			}
 		}
-		for name, want := range map[string]error{"ended plain": nil, "ended keyed": nil, "canceled plain": call.ErrCanceled, "canceled keyed": nil} {
+		for name, want := range map[string]error{
+			"ended plain": nil, "ended keyed": nil, "canceled plain": call.ErrCanceled, "canceled keyed": nil,
+			"failed plain": call.ErrCanceled, "failed keyed": nil,
+		} {
 			id, _ := ids.Load(name)
 			if _, err := child.Job(n, id.(string)).Wait(ctx); !errors.Is(err, want) {
 				t.Errorf("%s: got %v, want %v", name, err, want)

@@ -33,10 +33,13 @@ func launchFunc(ctx context.Context, l *Launch) ([]byte, error) {
 	return runFunc(ctx, &t.r.abandoned, p.Func, f, t.w.Manifest.Limits, t.stderrWriter(), l.Streams[0], l.Out)
 }
 
+// errPanicked stands for the error of a function that has not returned.
+var errPanicked = errors.New("the function has panicked")
+
 // scoped returns a function that calls f with the task's scope in its context.
 func (t *running) scoped(name string, lender *scope.Lender, f Func) Func {
 	m := t.w.Manifest
-	s := scope.Scope{Name: name, Attempt: t.attempt, Lender: lender, Abandoned: &t.r.abandoned}
+	s := scope.Scope{Name: name, Job: t.w.Job, Attempt: t.attempt, Lender: lender, Abandoned: &t.r.abandoned}
 	s.Held = scope.Hold(nil, t.r.cfg.Node, m.Require) // the submitter of a job need not be waiting for it
 	if t.w.Observer != nil {
 		s.Report = t.w.Observer.Report
@@ -49,8 +52,10 @@ func (t *running) scoped(name string, lender *scope.Lender, f Func) Func {
 			return log.Write(p)
 		})
 		ctx, end := scope.With(ctx, s, m.Origin)
-		defer end()
-		return f(ctx, in, out, log)
+		err := errPanicked
+		defer func() { end(err) }()
+		err = f(ctx, in, out, log)
+		return err
 	}
 }
 

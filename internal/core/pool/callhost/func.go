@@ -38,7 +38,7 @@ func (w *funcWorker) Call(call []byte) ([]byte, error) {
 		Name: name, Attempt: header.Failed + 1, Family: w.engage.Family, Held: scope.Hold(header.Held, w.node, w.engage.Reserve),
 		Lender: lender, Abandoned: w.runner.Abandoned(),
 	}, header.Origin)
-	defer end()
+	defer end(nil) // a call has no job that could be canceled later
 
 	b := &calls.Batch{Node: w.node, Level: w.engage.Level, Call: body}
 	var log bytes.Buffer

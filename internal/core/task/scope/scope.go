@@ -19,8 +19,9 @@ import (
 
 // Scope describes one run of a function. It does not change.
 type Scope struct {
-	Name    string // of the function
-	Attempt int    // from 1
+	Name    string       // of the function
+	Job     protocol.CID // of the task; undefined in a call
+	Attempt int          // from 1
 	// Depth and Family are those of the run's subtasks; see protocol.Engage. Held is what the run and its ancestors
 	// keep while they wait.
 	Depth  int
@@ -33,20 +34,24 @@ type Scope struct {
 	Log    io.Writer
 	Report func(protocol.Progress)
 
-	canceled context.Context // see IfCanceled
+	children *children
 }
 
 type key struct{}
 
-// With returns the context of a run that was asked for by origin. It sets s.Depth. The caller must call end when
-// the function has returned.
-func With(ctx context.Context, s Scope, origin protocol.Origin) (_ context.Context, end func()) {
+// With returns the context of a run that was asked for by origin. It sets s.Depth. The caller must call end with
+// the function's error when that has returned.
+func With(ctx context.Context, s Scope, origin protocol.Origin) (_ context.Context, end func(error)) {
 	s.Depth = min(origin.Depth+1, protocol.MaxDepth)
-	var cancel context.CancelFunc
-	s.canceled, cancel = context.WithCancel(context.Background())
-	end = func() {
-		if ctx.Err() != nil {
-			cancel()
+	s.children = &children{}
+	end = func(err error) {
+		switch {
+		case ctx.Err() != nil:
+			s.children.end(&Orphans{})
+		case err != nil && s.Job.Defined():
+			s.children.end(&Orphans{Parent: s.Job})
+		default:
+			s.children.end(nil)
 		}
 	}
 
@@ -56,13 +61,6 @@ func With(ctx context.Context, s Scope, origin protocol.Origin) (_ context.Conte
 		traced = propagation.TraceContext{}.Extract(ctx, carrier)
 	}
 	return context.WithValue(traced, key{}, &s), end
-}
-
-// IfCanceled calls f in a goroutine if the function that received ctx returns after its run was canceled.
-func IfCanceled(ctx context.Context, f func()) {
-	if canceled := Of(ctx).canceled; canceled != nil {
-		context.AfterFunc(canceled, f)
-	}
 }
 
 // Of returns the scope of the function that received ctx.

@@ -93,7 +93,7 @@ _mn_place() {
 ${MESHNODE_PLACES-}
 " in *"
 $_mn_other
-"*) [ ! -e "$_mn_other/bin" ] || continue ;; *) continue ;; esac
+"*) if [ -e "$_mn_other/bin" ] || [ -e "$_mn_other/conda-meta" ]; then continue; fi ;; *) continue ;; esac
         ln -s "$_mn_root"/* "$_mn_other/" || _mn_stop "cannot show the environment at $_mn_other"
         if [ "$_mn_variable" = MESHNODE_VENV ] && [ "$_mn_other" = "$_mn_first" ]; then MESHNODE_VENV=$_mn_other; fi
     done
