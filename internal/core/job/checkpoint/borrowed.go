@@ -30,14 +30,14 @@ type borrowed struct {
 	rank int
 }
 
-func (b borrowed) Restore(ctx context.Context, _ task.Work, to *workspace.Source, note func(string)) (task.Checkpointer, error) {
+func (b borrowed) Restore(ctx context.Context, w task.Work, to *workspace.Source, note func(string)) (task.Checkpointer, error) {
 	v := &saver{Service: b.Service, note: note, spool: &spool{dir: b.cfg.Scratch}}
 	v.publisher = publisher{service: b.Service} // it publishes nothing, but is closed
 	if !b.root.Defined() {
 		return newPart(v, b.rank), nil
 	}
 	defer b.cfg.Store.Guard([]protocol.CID{b.root})()
-	if err := b.cfg.Replicas.FetchDAG(ctx, b.root); errors.Is(err, storage.ErrFull) {
+	if err := b.fetchContent(ctx, w.Job, w.Manifest, b.root); errors.Is(err, storage.ErrFull) {
 		return nil, fmt.Errorf("fetching the checkpoint: %w", err)
 	} else if err != nil {
 		return nil, &task.Failed{Kind: protocol.FailInput, Lost: b.root, Text: "no live node has the checkpoint: " + err.Error()}

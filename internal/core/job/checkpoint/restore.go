@@ -42,7 +42,7 @@ func (s *Service) restoreNewest(ctx context.Context, w task.Work, to *workspace.
 	if len(found) == 0 {
 		return v, nil
 	}
-	r, release, err := s.fetchNewest(ctx, found)
+	r, release, err := s.fetchNewest(ctx, w.Manifest, found)
 	if errors.Is(err, storage.ErrFull) {
 		return nil, err
 	} else if err != nil {
@@ -78,15 +78,15 @@ func (s *Service) Fetch(ctx context.Context, job protocol.CID, m *protocol.Manif
 	if err != nil || len(found) == 0 {
 		return "", func() {}, err
 	}
-	r, release, err := s.fetchNewest(ctx, found)
+	r, release, err := s.fetchNewest(ctx, m, found)
 	return r.Root, release, err
 }
 
 // fetchNewest fetches the first of the records whose content is reachable, and guards that content.
-func (s *Service) fetchNewest(ctx context.Context, found history) (_ record, release func(), err error) {
+func (s *Service) fetchNewest(ctx context.Context, m *protocol.Manifest, found history) (_ record, release func(), err error) {
 	for _, r := range found {
 		release = s.cfg.Store.Guard([]protocol.CID{r.Root})
-		if err = s.cfg.Replicas.FetchDAG(ctx, r.Root); err == nil {
+		if err = s.fetchContent(ctx, r.Job, m, r.Root); err == nil {
 			return r, release, nil
 		}
 		release()
@@ -95,6 +95,13 @@ func (s *Service) fetchNewest(ctx context.Context, found history) (_ record, rel
 		}
 	}
 	return record{}, nil, fmt.Errorf("no live node has %s: %w", found[0].name(), err)
+}
+
+// fetchContent stores a checkpoint on this node, which may be in another region than the job's holders. Its
+// submitter may have the only copy of a retry's first checkpoint.
+func (s *Service) fetchContent(ctx context.Context, job protocol.CID, m *protocol.Manifest, root protocol.CID) error {
+	holders := append(s.witnesses(job, m.Region, m.Copies), m.Submitter)
+	return s.cfg.Replicas.FetchDAG(ctx, root, holders...)
 }
 
 // extract adds a rank's files of a local checkpoint to a source, and makes the rest the state of v.
