@@ -28,6 +28,7 @@ const (
 	EventNodeOffline  MeshEventKind = "node-offline" // this node did not see how it went
 	EventCutOff       MeshEventKind = "cut-off"      // this node is probably the absent one
 	EventTooFewCopies MeshEventKind = "too-few-copies"
+	EventStoreFull    MeshEventKind = "store-full" // little more than its reserve is free
 )
 
 // MeshEventKinds returns all kinds of events.
@@ -35,7 +36,7 @@ func MeshEventKinds() []MeshEventKind {
 	return []MeshEventKind{
 		EventJobSucceeded, EventJobFailed, EventJobCancelled, EventRunSucceeded, EventRunFailed, EventRunSkipped, EventRunsMissed,
 		EventCrashLoop, EventNodeLost, EventNodeStopped, EventNodeAway, EventNodeOffline, EventCutOff, EventTooFewCopies,
-		EventNoReplicas,
+		EventNoReplicas, EventStoreFull,
 	}
 }
 

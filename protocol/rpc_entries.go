@@ -87,6 +87,8 @@ type List struct {
 	Prefix   string `cbor:"2,keyasint"`
 	After    string `cbor:"3,keyasint,omitempty"`
 	InFolder bool   `cbor:"4,keyasint,omitempty"`
+	// Live lets the answer omit the names that are deleted. Earlier releases ignore it.
+	Live bool `cbor:"5,keyasint,omitempty"`
 }
 
 // Bounded implements Question.

@@ -97,6 +97,10 @@ func (s *Store) CollectFunc(ctx context.Context, keep func() (Kept, error), o Co
 	return r.done, err
 }
 
+// Changes returns a number that grows with every write, and whenever a guard or a hold ends. While it stays the
+// same, only the end of a lease and the caller's own roots can make a block unreferenced.
+func (s *Store) Changes() uint64 { return s.flush.touches.Load() + s.usage.releases.Load() }
+
 // collection is the state of one call to Collect.
 type collection struct {
 	store   *Store

@@ -2,6 +2,7 @@ package storage
 
 import (
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/meshnode/meshnode/internal/base/lifetime"
@@ -18,7 +19,8 @@ const (
 
 // flusher calls a function shortly after touch is called. The calls never overlap.
 type flusher struct {
-	flush func()
+	flush   func()
+	touches atomic.Uint64
 
 	mu      sync.Mutex
 	timer   *time.Timer // armed while there is something to flush
@@ -31,6 +33,7 @@ func newFlusher(flush func()) *flusher { return &flusher{flush: flush} }
 
 // touch schedules a flush.
 func (f *flusher) touch() {
+	f.touches.Add(1)
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.timer != nil || f.stopped {

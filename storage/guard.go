@@ -34,6 +34,7 @@ func (s *Store) Guard(roots []protocol.CID) (release func()) {
 		u.mu.Lock()
 		defer u.mu.Unlock()
 		delete(u.guards, g)
+		u.releases.Add(1)
 	})
 }
 
@@ -110,6 +111,7 @@ func (h *Hold) Release() {
 		return
 	}
 	delete(u.holds, h)
+	u.releases.Add(1)
 	if !u.running { // held blocks never become candidates
 		return
 	}

@@ -22,6 +22,7 @@ import (
 
 	"github.com/meshnode/meshnode/internal/core/data/dag/dagtest"
 	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/storage/internal/wallog"
 )
 
 var outages = flag.Int("outages", 8, "how many stores TestPowerCuts has lose their power, three times each")
@@ -89,7 +90,7 @@ func (o *outage) start() {
 	o.repaired += len(o.store.Mended())
 	for at := filepath.Join(o.dir(), "meta"); at != "/"; { // the parent directories predate the store
 		at = filepath.Dir(at)
-		ok(o.t, syncVFSDir(o.disk, at))
+		ok(o.t, wallog.SyncDir(o.disk, at))
 	}
 	unsynced := o.store.raw.unsynced
 	flush := unsynced.Flush
@@ -179,7 +180,7 @@ func moveIn(disk vfs.FS, from, to string) error {
 	for _, name := range names {
 		err = errors.Join(err, disk.Rename(filepath.Join(from, name), filepath.Join(to, name)))
 	}
-	return errors.Join(err, syncVFSDir(disk, to))
+	return errors.Join(err, wallog.SyncDir(disk, to))
 }
 
 // harm copies an unsynced file as a power failure may leave it: intact, missing, or of the right

@@ -23,10 +23,11 @@ const (
 // and then deletes them. One of the two therefore always sees the other. Between collections only
 // candidates matter, and without any a read costs two atomic loads.
 type usage struct {
-	turn  chan struct{} // held by the running collection
-	runs  atomic.Uint64 // number of collections started; written under mu
-	armed atomic.Bool   // there are candidates, or a collection is running; written under mu
-	start time.Time     // origin of the durations below
+	turn     chan struct{} // held by the running collection
+	runs     atomic.Uint64 // number of collections started; written under mu
+	armed    atomic.Bool   // there are candidates, or a collection is running; written under mu
+	releases atomic.Uint64 // of guards and holds
+	start    time.Time     // origin of the durations below
 
 	// arrivals is read-locked while a block with links is written and recorded, and write-locked
 	// while blocks are claimed. It is acquired before mu.

@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"io/fs"
 	"slices"
@@ -206,4 +207,60 @@ func TestFailedWritesLeaveNothing(t *testing.T) {
 	if u := usageOf(t, net); u.Files < int64(3*len(content)) || u.Writes > 0 {
 		t.Errorf("with three copies of a file, the stores hold %+v", u)
 	}
+}
+
+// fillStores uploads files through a node until the mesh refuses one, and returns their paths.
+func fillStores(t *testing.T, from *node.Node) (paths []string) {
+	t.Helper()
+	for i := range 100 {
+		path := fmt.Sprint("/data-", i)
+		if _, err := from.Tree().Put(t.Context(), tempFile(t, uniqueLines(100+i, mib)), path, node.PutOptions{}, nil); err != nil {
+			return paths
+		}
+		paths = append(paths, path)
+	}
+	t.Fatal("the stores do not fill up")
+	return nil
+}
+
+// TestOutputGetsTheSpaceOfRemovedFiles fills the only store while a task runs.
+func TestOutputGetsTheSpaceOfRemovedFiles(t *testing.T) {
+	t.Parallel()
+	cfg := withQuotas(1, 16*mib)
+	late := func(ctx context.Context, in io.Reader, out, log io.Writer) error {
+		time.Sleep(time.Minute)
+		return expand(6)(ctx, in, out, log)
+	}
+	cfg.Slots, cfg.Funcs = 2, map[string]node.Func{"late": late, "count": countWords}
+	simulate(t, cfg, func(t *testing.T, net *testnet.Net) {
+		ctx, cancel := context.WithTimeout(t.Context(), 4*time.Minute)
+		defer cancel()
+		n, content := net.Node(0), uniqueLines(16, mib)
+		job := mustSubmit(t, ctx, n, node.JobSpec{Map: function("late"), Inputs: []string{tempFile(t, content)}, Split: 2 * mib})
+		time.Sleep(10 * time.Second)
+		paths := fillStores(t, n)
+		time.Sleep(90 * time.Second)
+		if st, err := n.JobStatus(ctx, job); err != nil || st.State.Ended() {
+			t.Fatalf("the job does not wait for space: %+v, %v", st, err)
+		}
+
+		for _, path := range paths {
+			noError(t, n.Tree().Remove(ctx, path, false))
+		}
+		if out := outputOf(t, ctx, n, job); len(out) != 6*len(content) {
+			t.Errorf("the result has %d bytes, want %d", len(out), 6*len(content))
+		}
+	})
+}
+
+func TestUploadsLeaveTheReserveOfOtherNodes(t *testing.T) {
+	t.Parallel()
+	const quota = 16 * mib
+	cfg := withQuotas(2, quota)
+	simulate(t, cfg, func(t *testing.T, net *testnet.Net) {
+		fillStores(t, net.Node(0))
+		if stored := net.Node(1).Status().Bytes; stored < quota/2 || stored > quota*3/4+mib/2 {
+			t.Errorf("another node's uploads have taken %d of %d bytes", stored, quota)
+		}
+	})
 }

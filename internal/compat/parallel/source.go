@@ -161,7 +161,8 @@ func (in Input) readSource(i int, r io.Reader, t *Table) ([]Record, error) {
 	if err == nil && format.table {
 		records = slices.DeleteFunc(records, func(row Record) bool { return filled(row) == 0 })
 		misfit := checkWidths(names, records)
-		if t.misfit = cmp.Or(t.misfit, misfit); misfit == nil {
+		t.misfit = cmp.Or(t.misfit, misfit)
+		if misfit == nil {
 			names = fitToHeader(names, records)
 		}
 	}

@@ -14,7 +14,7 @@ func TestTheFlagForDependenciesIsNamed(t *testing.T) {
 		sent, want          string
 	}{
 		{"Cargo.lock", `source = "registry"`, "cargo test", NoNetwork, "", "--file ~/.cargo/registry"},
-		{"Cargo.lock", `source = "registry"`, "cargo test", NoNetwork, "/home/u/.cargo", ""},
+		{"Cargo.lock", `source = "registry"`, "cargo test", NoNetwork, "/u/.cargo", ""},
 		{"Cargo.lock", `name = "alone"`, "cargo test", NoNetwork, "", ""},
 		{"go.sum", "m v1 h1:x", "make", NoNetwork, "", "--file '/my modules'"},
 		{"go.sum", "m v1 h1:x", "python3 x.py", NoNetwork, "", ""},
@@ -27,7 +27,7 @@ func TestTheFlagForDependenciesIsNamed(t *testing.T) {
 		}
 		p := Make(t.Context(), Request{
 			Words: []string{c.command}, IsCommand: true, Project: true, SamePaths: true, Dir: dir, Files: strings.Fields(c.sent),
-			Environ: []string{"HOME=/home/u", "GOMODCACHE=/my modules"}, Network: func() Network { return c.network },
+			Environ: []string{"HOME=/u", "GOMODCACHE=/my modules"}, Network: func() Network { return c.network },
 		})
 		if got := strings.Join(p.Flags, " "); got != c.want || len(p.Problems) != len(p.Flags) {
 			t.Errorf("%+v: got the flags %q and the problems %q", c, got, p.Problems)

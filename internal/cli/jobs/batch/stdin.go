@@ -17,7 +17,7 @@ const inputPoll = 100
 
 // inputReader reads a file until its context is done. It prompts on a terminal.
 type inputReader struct {
-	ctx      context.Context
+	ctx      context.Context // Read cannot take one
 	in       *os.File
 	stderr   io.Writer
 	hasBegun bool

@@ -32,7 +32,11 @@ func measure(space map[peer.ID]protocol.StoreSpace, size int64, copies int, stor
 	r := room{wanted: min(copies, len(space))}
 	for id, s := range space {
 		r.free += s.Free
-		if s.Free+stored[id] >= size {
+		reserve := s.Reserve
+		if _, isSource := stored[id]; isSource { // only copies leave it alone
+			reserve = 0
+		}
+		if s.Free-reserve+stored[id] >= size {
 			r.whole++
 		}
 		if spare := s.Spare + stored[id]; spare >= size {

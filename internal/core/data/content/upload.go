@@ -103,7 +103,7 @@ func (u *Upload) Place(ctx context.Context, root protocol.CID) (copies int, err 
 	if !u.spread {
 		u.root = root
 		u.endWrites = append(u.endWrites, u.s.replicas.Writes.Mark(root))
-		p := replica.Placement{Copies: cmp.Or(u.Confirm, u.copies), Verify: u.Verify, Skipped: u.Skipped}
+		p := replica.Placement{Copies: cmp.Or(u.Confirm, u.copies), Verify: u.Verify, Skipped: u.Skipped, Upload: true}
 		return u.s.replicas.PlaceForPins(ctx, []protocol.CID{root}, p)
 	}
 	defer func() {
@@ -155,7 +155,9 @@ func (u *Upload) placement() replica.Placement {
 		u.cleanups = append(u.cleanups, end)
 	}
 	lease := protocol.SegmentLease{Owner: u.id, Copies: u.copies, Until: s.cluster.Clock.Now().Add(replica.WriteLease).Unix()}
-	return replica.Placement{Copies: cmp.Or(u.Confirm, u.copies), Leases: []protocol.SegmentLease{lease}, Rolling: replica.WriteLease, Verify: u.Verify}
+	return replica.Placement{
+		Copies: cmp.Or(u.Confirm, u.copies), Leases: []protocol.SegmentLease{lease}, Rolling: replica.WriteLease, Verify: u.Verify, Upload: true,
+	}
 }
 
 // Close ends the protection of the content. It must be called once, with the outcome of the whole write. If

@@ -18,7 +18,7 @@ import (
 // Follow calls each for the entries under a prefix, and then for every change to them. It returns
 // when ctx is canceled or each fails.
 func (e *Entries) Follow(ctx context.Context, space protocol.Space, prefix string, each func(*protocol.Entry) error) error {
-	if _, err := e.List(ctx, space, prefix); err != nil { // the first entries must not be a partial view
+	if _, err := e.ListLive(ctx, space, prefix); err != nil { // the first entries must not be a partial view
 		return err
 	}
 	ctx, cancel := context.WithCancelCause(ctx)

@@ -1,9 +1,11 @@
 package entries
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -21,6 +23,7 @@ type listing struct {
 	mu       sync.Mutex
 	records  map[string]protocol.Records // by key, including tombstones
 	answered map[peer.ID]listed
+	listers  map[string][]peer.ID // the nodes that have listed each key
 }
 
 // listed says in which buckets a node's part of a listing may lack entries.
@@ -28,7 +31,7 @@ type listed struct{ young, incomplete []int }
 
 // gather asks nodes for the entries that q selects.
 func (c *client) gather(ctx context.Context, q protocol.List, ask []peer.ID) *listing {
-	l := &listing{records: map[string]protocol.Records{}, answered: map[peer.ID]listed{}}
+	l := &listing{records: map[string]protocol.Records{}, answered: map[peer.ID]listed{}, listers: map[string][]peer.ID{}}
 	fanout.Each(len(ask), ask, func(_ int, id peer.ID) {
 		var gaps listed
 		for q := q; ; {
@@ -37,7 +40,7 @@ func (c *client) gather(ctx context.Context, q protocol.List, ask []peer.ID) *li
 				return
 			}
 			gaps = listed{union(gaps.young, answer.Told.Buckets), union(gaps.incomplete, answer.Told.Incomplete)}
-			last := l.add(q, answer.Told.Entries)
+			last := l.add(id, q, answer.Told.Entries)
 			if !answer.Told.More || last <= q.After {
 				break
 			}
@@ -50,10 +53,12 @@ func (c *client) gather(ctx context.Context, q protocol.List, ask []peer.ID) *li
 	return l
 }
 
-func union(a, b []int) []int { return slices.Compact(slices.Sorted(slices.Values(append(a, b...)))) }
+func union[T cmp.Ordered](a, b []T) []T {
+	return slices.Compact(slices.Sorted(slices.Values(slices.Concat(a, b))))
+}
 
 // add merges a page into the listing and returns its last key.
-func (l *listing) add(q protocol.List, signed []protocol.Signed) (last string) {
+func (l *listing) add(from peer.ID, q protocol.List, signed []protocol.Signed) (last string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, s := range signed {
@@ -62,9 +67,68 @@ func (l *listing) add(q protocol.List, signed []protocol.Signed) (last string) {
 			continue
 		}
 		last = max(last, entry.Key)
+		l.listers[entry.Key] = append(l.listers[entry.Key], from)
 		l.records[entry.Key] = l.records[entry.Key].Merge(protocol.Record{Signed: s, Entry: entry})
 	}
 	return last
+}
+
+// addTombstones completes a listing of live names. A node that has not listed a name may have deleted it, so each
+// one that may hold the name is asked. If it does not respond, it no longer counts as having answered.
+func (c *client) addTombstones(ctx context.Context, l *listing, q protocol.List, holders func(bucket int) []peer.ID) {
+	unlisted := map[peer.ID][]protocol.EntryName{}
+	byBucket := map[int][]peer.ID{}
+	for _, key := range slices.Sorted(maps.Keys(l.records)) {
+		name := protocol.EntryName{Space: q.Space, Key: key}
+		if byBucket[name.Bucket()] == nil {
+			byBucket[name.Bucket()] = holders(name.Bucket())
+		}
+		for _, id := range byBucket[name.Bucket()] {
+			if _, answered := l.answered[id]; answered && !slices.Contains(l.listers[key], id) {
+				unlisted[id] = append(unlisted[id], name)
+			}
+		}
+	}
+	fanout.Each(len(unlisted), slices.Collect(maps.Keys(unlisted)), func(_ int, id peer.ID) {
+		err := c.lookUp(ctx, id, unlisted[id], func(page []protocol.Signed) error {
+			l.add(id, q, page)
+			return nil
+		})
+		if err != nil {
+			l.mu.Lock()
+			defer l.mu.Unlock()
+			delete(l.answered, id)
+		}
+	})
+}
+
+// lookUp calls each with the pages of a node's records of names, which must be sorted.
+func (c *client) lookUp(ctx context.Context, id peer.ID, names []protocol.EntryName, each func([]protocol.Signed) error) error {
+	for len(names) > 0 {
+		asked := names[:min(len(names), protocol.MaxEntries)]
+		answer, err := askEntries(ctx, c, id, protocol.LookCall, &protocol.Look{Names: asked}, pageWait)
+		if err != nil {
+			return err
+		}
+		page := answer.Told.Entries
+		if err := each(page); err != nil {
+			return err
+		}
+		if !answer.Told.More || len(page) == 0 {
+			names = names[len(asked):]
+			continue
+		}
+		last, err := protocol.ReadEntry(page[len(page)-1])
+		if err != nil {
+			return err
+		}
+		at, found := slices.BinarySearchFunc(asked, last.EntryName, protocol.EntryName.Compare)
+		if !found {
+			return errors.New("the page ends with a name that was not requested")
+		}
+		names = names[at+1:]
+	}
+	return nil
 }
 
 func (l *listing) entries() map[string]*protocol.Entry {
@@ -126,6 +190,11 @@ func (e *Entries) listAll(ctx context.Context, q protocol.List) (all map[string]
 		ask = slices.Compact(ask)
 
 		l := e.client.gather(ctx, q, ask)
+		if q.Live {
+			e.client.addTombstones(ctx, l, q, func(bucket int) []peer.ID {
+				return union(possibleHolders(bucket, members), append(mirrorsOf(bucket, members, portables), e.cfg.ID))
+			})
+		}
 		if err := ctx.Err(); err != nil {
 			return err
 		}
@@ -152,9 +221,14 @@ func (e *Entries) List(ctx context.Context, space protocol.Space, prefix string)
 	return e.listAll(ctx, protocol.List{Space: space, Prefix: prefix})
 }
 
-// ListDir is like List for the paths directly inside a directory, which must end in "/".
+// ListLive is like List, but may omit tombstones. Its cost does not grow with them.
+func (e *Entries) ListLive(ctx context.Context, space protocol.Space, prefix string) (map[string]*protocol.Entry, error) {
+	return e.listAll(ctx, protocol.List{Space: space, Prefix: prefix, Live: true})
+}
+
+// ListDir is like ListLive for the paths directly inside a directory, which must end in "/".
 func (e *Entries) ListDir(ctx context.Context, path string) (map[string]*protocol.Entry, error) {
-	return e.listAll(ctx, protocol.List{Space: protocol.SpaceFiles, Prefix: path, InFolder: true})
+	return e.listAll(ctx, protocol.List{Space: protocol.SpaceFiles, Prefix: path, InFolder: true, Live: true})
 }
 
 // HoldsNamespace reports whether this node has a complete copy of the whole namespace.
@@ -164,11 +238,7 @@ func (e *Entries) HoldsNamespace() bool { return e.local.coverage.hasAll() }
 // quorum of its replicas. It sees writes that a rejoining node has not yet passed on, so repairs use
 // it to confirm what they are about to do. It fails with scheduler.ErrNotReached unless all respond.
 func (e *Entries) Survey(ctx context.Context, name protocol.EntryName) (*protocol.Entry, error) {
-	nodes := scheduler.Keepers(name.Bucket(), e.cfg.Live())
-	if len(nodes) > SmallRegion {
-		nodes = nodes[:min(formerRanks, len(nodes))]
-	}
-	records, complete, err := e.client.lookAt(ctx, name, nodes)
+	records, complete, err := e.client.lookAt(ctx, name, possibleHolders(name.Bucket(), e.cfg.Live()))
 	if err != nil {
 		return nil, err
 	}
@@ -176,6 +246,15 @@ func (e *Entries) Survey(ctx context.Context, name protocol.EntryName) (*protoco
 		return nil, e.nameOffline(scheduler.ErrIncomplete, e.cfg.offline())
 	}
 	return records.Entry(), nil
+}
+
+// possibleHolders returns the live members that may hold the names of a bucket.
+func possibleHolders(bucket int, members []peer.ID) []peer.ID {
+	nodes := scheduler.Keepers(bucket, members)
+	if len(nodes) > SmallRegion {
+		return nodes[:min(formerRanks, len(nodes))]
+	}
+	return nodes
 }
 
 // lookAt merges the records that nodes have of a name, and reports whether any has a complete copy of

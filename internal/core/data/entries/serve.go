@@ -210,6 +210,9 @@ func (srv *server) list(_ context.Context, _ peer.ID, q *protocol.List) (*protoc
 	var p page
 	err := srv.reportCoverage(payload, shards, func() error {
 		return srv.store.Scan(*q, func(records protocol.Records) (bool, error) {
+			if q.Live && records.Entry().Deleted {
+				return true, nil
+			}
 			payload.More = !p.add(records)
 			return !payload.More, nil
 		})

@@ -1,6 +1,7 @@
 package entries
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -170,36 +171,22 @@ func (ae *antiEntropy) pushPage(
 }
 
 // pull fetches the records of names, which must be sorted, from a peer.
-func (ae *antiEntropy) pull(ctx context.Context, id peer.ID, names []protocol.EntryName) (deferred error) {
-	for len(names) > 0 {
-		answer, err := askEntries(ctx, ae.client, id, protocol.LookCall, &protocol.Look{Names: names}, pageWait)
-		if err != nil {
-			return err
-		}
-		var last protocol.EntryName
+func (ae *antiEntropy) pull(ctx context.Context, id peer.ID, names []protocol.EntryName) error {
+	var deferred error
+	err := ae.client.lookUp(ctx, id, names, func(page []protocol.Signed) error {
 		var all []storage.Merging
-		for _, signed := range answer.Told.Entries {
+		for _, signed := range page {
 			entry, err := protocol.ReadEntry(signed)
 			if err != nil {
 				return err
 			}
-			all, last = append(all, storage.Merging{Signed: signed, Entry: entry}), entry.EntryName
+			all = append(all, storage.Merging{Signed: signed, Entry: entry})
 		}
 		kept, err := ae.local.mergeAll(all, false)
-		if err != nil {
-			return err
-		}
 		if slices.Contains(kept, false) {
 			deferred = errDeferred
 		}
-		if !answer.Told.More {
-			break
-		}
-		at, found := slices.BinarySearchFunc(names, last, protocol.EntryName.Compare)
-		if !found {
-			return errors.New("the page ends with a name that was not requested")
-		}
-		names = names[at+1:]
-	}
-	return deferred
+		return err
+	})
+	return cmp.Or(err, deferred)
 }

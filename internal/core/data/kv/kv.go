@@ -127,7 +127,7 @@ func (s *Store) change(ctx context.Context, doing, key string, value []byte, cha
 // List returns the keys that begin with a prefix, in order. Each value was current at some moment
 // during the call, but the list is not a snapshot. List fails with api.ErrUnreachable.
 func (s *Store) List(ctx context.Context, prefix string) ([]api.Value, error) {
-	all, err := s.entries.List(ctx, protocol.SpaceValues, prefix)
+	all, err := s.entries.ListLive(ctx, protocol.SpaceValues, prefix)
 	if err != nil {
 		return nil, fmt.Errorf("listing %q: %w", prefix, err)
 	}

@@ -122,7 +122,7 @@ func (p *upload) place(ctx context.Context, files []*pendingFile) (b *placedBatc
 	}
 	if len(whole) > 0 {
 		b.endWriting = p.t.cfg.Replicas.Writes.Mark(rootsOf(whole)...)
-		placement := replica.Placement{Copies: p.o.Copies, Verify: p.o.Force, Skipped: &p.onlyPortable}
+		placement := replica.Placement{Copies: p.o.Copies, Verify: p.o.Force, Skipped: &p.onlyPortable, Upload: true}
 		b.copies, err = p.t.cfg.Replicas.PlaceForPins(ctx, rootsOf(whole), placement)
 	}
 	return b, err

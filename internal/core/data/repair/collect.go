@@ -35,6 +35,8 @@ const (
 type Retention interface {
 	// Release decides, for each ended job, whether its inputs and intermediate results may go.
 	Release(ctx context.Context)
+	// ReleaseRest is like Release for the jobs that the last one has left open. It suffices while the store is unchanged.
+	ReleaseRest(ctx context.Context)
 	// Keep adds the blocks that a job needs on this node.
 	Keep(ctx context.Context, job protocol.CID, kept *storage.Kept) error
 	// MarkIntermediate is the argument of Pins.ProtectLegacy.
@@ -78,6 +80,8 @@ type Collector struct {
 	// unpinned holds since when the pieces of some roots have had no pin. Only wantedCopies uses it.
 	unpinned map[protocol.CID]time.Time
 
+	settled settlement // only Run uses it
+
 	evicting     lifetime.Turn // held throughout Evict
 	lastEviction eviction      // guarded by evicting
 }
@@ -106,7 +110,7 @@ func (c *Collector) Run(ctx context.Context) {
 	for ctx.Err() == nil {
 		select {
 		case <-tick.C:
-			c.collectAndLog(ctx, storage.CollectOptions{})
+			c.collectIfDue(ctx)
 		case <-c.full:
 			if lifetime.Sleep(ctx, c.restLeft(ctx)) {
 				c.Evict(ctx)
@@ -116,7 +120,7 @@ func (c *Collector) Run(ctx context.Context) {
 	}
 }
 
-func (c *Collector) collectAndLog(ctx context.Context, o storage.CollectOptions) storage.Collected {
+func (c *Collector) collectAndLog(ctx context.Context, o storage.CollectOptions) (storage.Collected, error) {
 	if err := c.cfg.Pins.AdoptLegacy(ctx); err != nil && ctx.Err() == nil {
 		c.cfg.Logger.Info("failed to pin the content of an earlier release; retrying later", "error", err)
 	}
@@ -131,7 +135,7 @@ func (c *Collector) collectAndLog(ctx context.Context, o storage.CollectOptions)
 	case done.Blocks > 0:
 		c.cfg.Logger.Info("collected garbage", "blocks", done.Blocks, "bytes", done.Bytes)
 	}
-	return done
+	return done, err
 }
 
 func (c *Collector) protectLegacy(ctx context.Context) error {
@@ -210,6 +214,11 @@ func (c *Collector) release(ctx context.Context, o storage.CollectOptions) error
 			return err
 		}
 	}
+	return c.reviewPieces(ctx)
+}
+
+// reviewPieces ends the leases of abandoned writes, and those of pieces whose pins other nodes have deleted.
+func (c *Collector) reviewPieces(ctx context.Context) error {
 	unconfirmed, err := c.cfg.Replicas.Writes.EndAbandoned(ctx)
 	if err != nil {
 		return err

@@ -239,6 +239,7 @@ func (w worker) SendLedger(_ context.Context, id protocol.CID) error {
 type idle struct{}
 
 func (idle) Release(context.Context)                                 {}
+func (idle) ReleaseRest(context.Context)                             {}
 func (idle) Keep(context.Context, protocol.CID, *storage.Kept) error { return nil }
 func (idle) MarkIntermediate(context.Context, map[protocol.CID]bool) {}
 func (idle) AdoptLegacy(context.Context) error                       { return nil }

@@ -32,9 +32,10 @@ func (c *Collector) Evict(ctx context.Context) (freed bool) {
 		return false
 	}
 	began := time.Now()
-	done := c.collectAndLog(ctx, storage.CollectOptions{All: true}) // no time for a second pass
+	done, _ := c.collectAndLog(ctx, storage.CollectOptions{All: true}) // no time for a second pass
 	if c.yieldEnvs() {
-		done.Blocks += c.collectAndLog(ctx, storage.CollectOptions{All: true}).Blocks
+		more, _ := c.collectAndLog(ctx, storage.CollectOptions{All: true})
+		done.Blocks += more.Blocks
 	}
 	c.lastEviction = eviction{ended: time.Now(), took: time.Since(began), freed: done.Blocks > 0}
 	return c.lastEviction.freed

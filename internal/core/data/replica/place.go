@@ -59,6 +59,9 @@ type Placement struct {
 	// Class decides how much of a holder's store the copies may take. Unless the placement is in the
 	// background, a copy of something that no storing node has is of protocol.SpaceLast instead.
 	Class protocol.SpaceClass
+	// Upload replaces Class for content that a user writes, and can still be refused. All its copies leave the
+	// reserve to the holders' tasks.
+	Upload bool
 	// Until is how long holders keep the copies if nothing else does. Zero leaves it to the holder.
 	Until time.Time
 	// For is the job that needs the copies until then, if any. Its removal frees them.
@@ -88,6 +91,9 @@ type Placement struct {
 
 // classFor returns the class of the copies in a request.
 func (p *Placement) classFor(a scheduler.Ask) protocol.SpaceClass {
+	if p.Upload {
+		return protocol.SpaceCopy
+	}
 	if a.First && !p.subset && !p.Background {
 		return protocol.SpaceLast
 	}

@@ -43,6 +43,9 @@ func (s *Space) Reclaim(ctx context.Context, nodes ...peer.ID) {
 	fanout.Each(len(nodes), nodes, func(_ int, id peer.ID) { s.reclaim(ctx, id, Reclaim{}) })
 }
 
+// Evict is like Reclaim for this node alone, for a write that goes on waiting. It rests if it is called often.
+func (s *Space) Evict(ctx context.Context) { s.evict(ctx) }
+
 // ReclaimAll is like Reclaim for all live nodes, when no write waits for the space. It leaves out earlier
 // releases, whose collections may remove the result of a task that has just ended.
 func (s *Space) ReclaimAll(ctx context.Context) {

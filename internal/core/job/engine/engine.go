@@ -50,7 +50,7 @@ type Config struct {
 	Keys     *jobkey.Service // may be nil if no job has variables that follow it
 	Group    *lifetime.Group
 	Logger   *slog.Logger
-	// DiskFull is called when the disk becomes full. It must not block.
+	// DiskFull is called when the disk becomes full, and again while jobs are open. It must not block.
 	DiskFull func()
 	// Lies is the share of runs that return a wrong result, for tests of voting.
 	Lies float64

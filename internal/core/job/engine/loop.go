@@ -29,6 +29,8 @@ const (
 	refreshEvery = time.Second
 	// locateEvery is how often an acting coordinator looks up the holders of its job's inputs.
 	locateEvery = 10 * time.Second
+	// evictEvery is how often a full node with open jobs has its garbage removed.
+	evictEvery = 30 * time.Second
 	// suspendedAfter is the gap between two steps that shows that the machine was suspended. By then,
 	// other nodes have closed their connections. A shorter gap means that the node is merely busy.
 	suspendedAfter = 5 * time.Second
@@ -65,6 +67,7 @@ type loop struct {
 	awake   time.Time // when the node started or last woke
 	stepped time.Time // the wall-clock time of the last step
 	full    string    // why the disk was full at the last tick, or ""
+	evicted time.Time // when DiskFull was last called
 }
 
 func newLoop(d *deps) *loop {
@@ -279,6 +282,10 @@ func (l *loop) checkDisk(now time.Time) {
 	switch {
 	case full != "" && l.full == "":
 		l.Logger.Warn("this node takes no work and no copies until there is room", "why", full)
+		l.evicted = now
+		l.DiskFull()
+	case full != "" && len(l.open.byID) > 0 && now.Sub(l.evicted) >= evictEvery: // users may have removed files
+		l.evicted = now
 		l.DiskFull()
 	case full == "" && l.full != "":
 		l.Logger.Warn("there is room again: this node takes work and copies")

@@ -130,8 +130,11 @@ func (j *job) brief(now time.Time) *protocol.JobBrief {
 func (e *Engine) Stalled(ctx context.Context) (out []protocol.JobState) {
 	e.loop.do(ctx, func(now time.Time) {
 		for j := range e.loop.open.all() {
-			if j.coordinator.Acting() && (j.coordinator.Waiting() != "" || j.plan.Manifest.Traits().Standing) {
-				out = append(out, j.state(now))
+			if !j.coordinator.Acting() {
+				continue
+			}
+			if st := j.state(now); st.Waiting != "" || j.plan.Manifest.Traits().Standing {
+				out = append(out, st)
 			}
 		}
 	})

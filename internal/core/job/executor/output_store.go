@@ -17,8 +17,12 @@ import (
 	"github.com/meshnode/meshnode/storage"
 )
 
-// roomPoll is how often a run that waits for space tries again.
-const roomPoll = time.Second
+const (
+	// roomPoll is how often a run that waits for space tries again.
+	roomPoll = time.Second
+	// pollsPerEviction says how often it first has the garbage removed, which users may have made meanwhile.
+	pollsPerEviction = 10
+)
 
 // OutputStore stores the output of one run, and protects it from collection until Release. If the
 // store is full, a write waits for space for as long as scheduler.OutputWait allows. The rest of the
@@ -67,7 +71,7 @@ func (s *OutputStore) Put(ctx context.Context, c protocol.CID, data []byte) erro
 
 // write calls put, which stores size bytes, until it succeeds or the run may wait no longer.
 func (s *OutputStore) write(ctx context.Context, size int, put func() (isNew bool, err error)) error {
-	for {
+	for polls := 1; ; polls++ {
 		isNew, err := put()
 		if err == nil && isNew {
 			s.stored.Add(int64(size))
@@ -87,6 +91,8 @@ func (s *OutputStore) write(ctx context.Context, size int, put func() (isNew boo
 			return fmt.Errorf("node %s had no space for %s: %w", s.cfg.Cluster.Name(), s.wait, err)
 		case !lifetime.Sleep(ctx, roomPoll):
 			return ctx.Err()
+		case polls%pollsPerEviction == 0:
+			s.cfg.Replicas.Space.Evict(ctx)
 		}
 	}
 }

@@ -24,34 +24,37 @@ const (
 // Anti-entropy brings them to the ledgers in a job's region. A node that holds only a job's inputs or
 // logs, or belongs to another region, asks before it collects, as it does for other nodes' pins.
 //
-// It also ends the leases of the jobs that were freed, and of those whose submission was abandoned.
-func (p *Policy) applyRemovals(ctx context.Context) {
-	leasing, _ := p.Replicas.Leases.Jobs() // the collection that follows reports these errors
-	jobs, _ := p.IDs()
-	slices.Sort(leasing)
-	jobs = slices.Compact(slices.Sorted(slices.Values(append(jobs, leasing...))))
-	rand.Shuffle(len(jobs), func(i, j int) { jobs[i], jobs[j] = jobs[j], jobs[i] })
+// It also ends the leases of the jobs that were freed, and of those whose submission was abandoned. It returns the
+// jobs that only other nodes can tell about.
+func (p *Policy) applyRemovals(ctx context.Context, jobs, leasing []protocol.CID) (rest openQuestions) {
+	leasing = slices.Sorted(slices.Values(leasing))
+	jobs = slices.Compact(slices.Sorted(slices.Values(slices.Concat(jobs, leasing))))
 	endLeases := func(job protocol.CID) {
 		if err := p.Replicas.Leases.EndJob(job); err != nil {
 			p.Logger.Warn("failed to free the inputs of a job", "job", job, "error", err)
 		}
 	}
-	var unknown []protocol.CID
 	for _, job := range jobs {
 		_, leased := slices.BinarySearch(leasing, job)
 		s := p.Summary(ctx, job)
 		onlyLeased := s == nil && leased
 		remote := s != nil && !p.Cluster.IsLocal(s.State.Region)
-		unreconciled := onlyLeased || remote
 		switch {
 		case s.Removed() && leased:
 			p.applyRemoval(ctx, job, *s.State.Removal)
 		case isFreed(s) && leased:
 			endLeases(job)
-		case !s.Removed() && unreconciled && len(unknown) < maxLookups:
-			unknown = append(unknown, job)
+		case s.Removed():
+		case onlyLeased:
+			rest.leasing = append(rest.leasing, job)
+		case remote:
+			rest.jobs = append(rest.jobs, job)
 		}
 	}
+	unknown := slices.Concat(rest.leasing, rest.jobs)
+	rand.Shuffle(len(unknown), func(i, j int) { unknown[i], unknown[j] = unknown[j], unknown[i] })
+	unknown = unknown[:min(len(unknown), maxLookups)]
+
 	asking, cancel := context.WithTimeout(ctx, lookupsWait)
 	defer cancel()
 	writes := p.Replicas.Writes.States(asking, unknown) // first, because a submission ends after its commit
@@ -63,6 +66,7 @@ func (p *Policy) applyRemovals(ctx context.Context) {
 			endLeases(job)
 		}
 	})
+	return rest
 }
 
 func (p *Policy) applyRemoval(ctx context.Context, job protocol.CID, fact protocol.Signed) {

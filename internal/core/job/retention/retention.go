@@ -9,6 +9,7 @@ import (
 	"context"
 	"log/slog"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/meshnode/meshnode/internal/core/data/replica"
@@ -40,6 +41,7 @@ type Policy struct {
 	Lookup func(ctx context.Context, job protocol.CID) (protocol.JobState, error)
 
 	reported droppedRuns
+	rest     atomic.Pointer[openQuestions] // after the last release
 }
 
 // manifest returns a job's manifest, or nil if it is not on this node.
@@ -283,28 +285,59 @@ func isFreed(s *ledger.Summary) bool { return s != nil && s.State.Freed }
 
 // Release implements repair.Retention (rules R3 and R4).
 func (p *Policy) Release(ctx context.Context) {
-	p.applyRemovals(ctx)
-	jobs, _ := p.IDs() // the collection that follows reports the error
+	leasing, _ := p.Replicas.Leases.Jobs() // the collection that follows reports these errors
+	jobs, _ := p.IDs()
+	p.releaseAmong(ctx, jobs, leasing)
+}
+
+// ReleaseRest implements repair.Retention.
+func (p *Policy) ReleaseRest(ctx context.Context) {
+	if rest := p.rest.Load(); rest != nil {
+		p.releaseAmong(ctx, rest.jobs, rest.leasing)
+	}
+}
+
+// openQuestions has the jobs about which a later release may decide otherwise, though this node's store is unchanged.
+type openQuestions struct {
+	jobs    []protocol.CID
+	leasing []protocol.CID // those of which this node has only leases, and that may have been removed
+}
+
+func (p *Policy) releaseAmong(ctx context.Context, jobs, leasing []protocol.CID) {
+	rest := p.applyRemovals(ctx, jobs, leasing)
 	for _, job := range jobs {
-		if _, released := p.Ledgers.Released(job); released {
-			continue
-		}
-		s, m := p.Summary(ctx, job), p.manifest(ctx, job)
-		keepsNothing := s.Removed() || isFreed(s)
-		if s == nil || m == nil || keepsNothing || awaitsReopening(m, s, p.Cluster.Clock.Now()) {
-			continue
-		}
-		for _, outcome := range p.outcomes(ctx, s) {
-			if !failedLongAgo(m, s, p.Cluster.Clock.Now()) && !p.mayRelease(ctx, m, s, outcome) {
-				continue
-			}
-			outcome.Memoized = m.Policy.Memo
-			if err := p.Ledgers.Release(job, outcome); err != nil {
-				p.Logger.Warn("failed to record the release of a job's inputs", "job", job, "error", err)
-			}
-			break
+		if !p.release(ctx, job) {
+			rest.jobs = append(rest.jobs, job)
 		}
 	}
+	rest.jobs = slices.Compact(slices.Sorted(slices.Values(rest.jobs)))
+	p.rest.Store(&rest)
+}
+
+// release releases a job's inputs if it may, and reports whether there is nothing more to decide.
+func (p *Policy) release(ctx context.Context, job protocol.CID) (decided bool) {
+	if _, released := p.Ledgers.Released(job); released {
+		return true
+	}
+	s, m := p.Summary(ctx, job), p.manifest(ctx, job)
+	if keepsNothing := s.Removed() || isFreed(s); keepsNothing {
+		return true
+	}
+	if s == nil || m == nil || awaitsReopening(m, s, p.Cluster.Clock.Now()) {
+		return false
+	}
+	for _, outcome := range p.outcomes(ctx, s) {
+		if !failedLongAgo(m, s, p.Cluster.Clock.Now()) && !p.mayRelease(ctx, m, s, outcome) {
+			continue
+		}
+		outcome.Memoized = m.Policy.Memo
+		err := p.Ledgers.Release(job, outcome)
+		if err != nil {
+			p.Logger.Warn("failed to record the release of a job's inputs", "job", job, "error", err)
+		}
+		return err == nil
+	}
+	return false
 }
 
 // awaitsReopening reports whether a final job with failed tasks keeps its inputs, for as long as a failed job would.

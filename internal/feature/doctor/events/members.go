@@ -9,6 +9,8 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/base/disk/budget"
+	"github.com/meshnode/meshnode/internal/base/quantity"
 )
 
 const (
@@ -25,7 +27,8 @@ type member struct {
 	name     string
 	state    api.PeerState
 	portable bool
-	exited   bool // its machine refuses connections, so the network works
+	exited   bool           // its machine refuses connections, so the network works
+	space    budget.Balance // zero unless it is a live storing member that has reported its load
 }
 
 // meshMarks records what has been reported about the members and the copies. Its methods are pure, like those of
@@ -35,6 +38,8 @@ type meshMarks struct {
 	Online map[peer.ID]bool `cbor:"1,keyasint,omitempty"`
 	CutOff bool             `cbor:"2,keyasint,omitempty"`
 	Copies *int             `cbor:"3,keyasint,omitempty"` // the fewest in a shortage that was reported, or nil
+	// Full has the members whose stores were reported as full, and have not had ample room since.
+	Full map[peer.ID]bool `cbor:"4,keyasint,omitempty"`
 
 	absentSince map[peer.ID]time.Time
 	shortSince  time.Time
@@ -129,6 +134,25 @@ func nodeEvent(now time.Time, kind api.MeshEventKind, p member, what string) api
 		ID: fmt.Sprintf("%s/%s/%d", kind, p.id, now.UnixMilli()), Kind: kind, Time: now, Text: "node " + p.name + " " + what,
 		Name: p.name, Node: p.id,
 	}
+}
+
+// fullStores returns the events for the stores that have filled up. A store refuses a write somewhat before only its
+// reserve is left.
+func (m *meshMarks) fullStores(now time.Time, members []member) (out []api.MeshEvent) {
+	full := map[peer.ID]bool{}
+	for _, p := range members {
+		reserve := p.space.Reserve()
+		isUnknown := p.space == budget.Balance{}
+		switch {
+		case m.Full[p.id] && (isUnknown || p.space.Free < 2*reserve):
+			full[p.id] = true
+		case !isUnknown && p.space.Free <= reserve+reserve/4:
+			full[p.id] = true
+			out = append(out, nodeEvent(now, api.EventStoreFull, p, "has a full store, with "+quantity.FormatBytes(p.space.Free)+" free"))
+		}
+	}
+	m.Full = full
+	return out
 }
 
 // shortage returns an event if content has begun to lack copies, or has fewer than were reported.

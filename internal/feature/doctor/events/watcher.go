@@ -12,6 +12,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/base/disk/budget"
 	"github.com/meshnode/meshnode/internal/base/fanout"
 	"github.com/meshnode/meshnode/internal/core/job/client"
 	"github.com/meshnode/meshnode/protocol"
@@ -143,6 +144,9 @@ func (w *watcher) checkMesh(ctx context.Context) error {
 			id: m.ID, name: cmp.Or(m.Name, m.ID.String()), state: api.PeerState(m.State),
 			portable: w.Cluster.Portable(m.ID), exited: w.Cluster.Exited(m.ID),
 		}
+		if p.state == api.Alive && w.Cluster.HasRole(m.ID, protocol.RoleStore) {
+			p.space = budget.Balance{Used: m.Load.Bytes, Free: m.Load.FreeDisk}
+		}
 		w.names[m.ID] = p.name
 		removed, _ := w.Cluster.Revoked(m.ID)
 		if m.Self {
@@ -154,6 +158,7 @@ func (w *watcher) checkMesh(ctx context.Context) error {
 
 	now, marks := time.Now(), w.position.Mesh
 	events := marks.absences(now, self, others)
+	events = append(events, marks.fullStores(now, append(others, self))...)
 	if now.Sub(w.counted) >= shortEvery {
 		w.counted = now
 		if short, complete := w.Short(ctx); complete {
