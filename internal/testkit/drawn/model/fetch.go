@@ -129,7 +129,7 @@ func (j *Job) merge(path, ours string) merged {
 		return merged{versions: []string{j.outcome.end[path]}, why: "left-by-failed-run"}
 	case isFromEarlier:
 		return merged{versions: []string{ours, j.outcome.end[path]}, why: "from-failed-run"}
-	case ours == "" && sent != "":
+	case ours == "" && sent != "" && !j.inheritsFetchedRemoval(path):
 		return merged{versions: []string{""}, why: "deleted-by-user"}
 	case !theirsIsChange:
 		return merged{versions: []string{ours}, why: "unchanged-by-job"}
@@ -141,6 +141,16 @@ func (j *Job) merge(path, ours string) merged {
 		return merged{versions: either, isConflict: true, why: "never-sent"}
 	}
 	return merged{versions: []string{ours}, isConflict: true, why: "changed-by-both"}
+}
+
+// inheritsFetchedRemoval reports whether a dependency has removed a path, both for the job and in its owner's project.
+func (j *Job) inheritsFetchedRemoval(path string) bool {
+	for _, files := range j.Owner.Project.fetched {
+		if version, wasFetched := files[path]; wasFetched && version == "" {
+			return j.outcome.start.files[path] == ""
+		}
+	}
+	return false
 }
 
 // hiddenEdit returns an input that the user has edited since it was sent, and a file that has arrived and looks newer.
