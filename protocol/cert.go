@@ -38,8 +38,8 @@ const (
 func AllRoles() []string { return []string{RoleAdmin, RoleStore, RoleSubmit, RoleWork} }
 
 const (
-	// MaxChain limits the certificates in a chain. An invitation adds two, so a mesh can grow
-	// through eight generations of invitations.
+	// MaxChain limits the links of a chain. An invitation adds two. A chain that has no room
+	// for them is replaced by an [Anchor].
 	MaxChain = 16
 	// MaxChainBytes limits an encoded chain. A certificate takes about 250 bytes.
 	MaxChainBytes = 16 << 10
@@ -114,7 +114,8 @@ func (c *Cert) UnmarshalCBOR(b []byte) error {
 }
 
 // Chain proves that a peer is a member. The first certificate is signed by the mesh's key, and each
-// later one by the subject of the one before it.
+// later one by the subject of the one before it. The beginning of a long chain is replaced by an
+// [Anchor], and the methods then describe only the rest.
 //
 // The holder of an unused one-time key chooses the date of the certificate that it signs, so an
 // invitation's expiry binds only honest nodes. A token must be kept secret even after it expires.
@@ -157,20 +158,17 @@ func (c *Chain) InviteSeveral(admin crypto.PrivKey, oneTime peer.ID, nodes int, 
 	if err != nil {
 		return nil, fmt.Errorf("inviting: %w", err)
 	}
-	have, err := c.Verify(mesh, self, now)
+	have, err := c.VerifyOwn(mesh, self, now)
 	if err != nil {
 		return nil, fmt.Errorf("inviting: %w", err)
 	}
 	if !slices.Contains(have, RoleAdmin) {
 		return nil, ErrNotAdmin
 	}
-	if len(c.Links)+2 > MaxChain {
-		return nil, fmt.Errorf("inviting: this node is %d invitations away from the founder, which is the limit; ask a node nearer to it", len(c.Links)/2)
-	}
 	if until.Sub(now) > MaxInviteValidity || !until.After(now) {
 		return nil, fmt.Errorf("inviting: a token's lifetime must be positive and at most %d days", MaxInviteValidity/(24*time.Hour))
 	}
-	return c.extend(admin, Cert{
+	return c.withRoom().extend(admin, Cert{
 		Mesh: mesh, Subject: oneTime, Invite: true, Roles: sortedRoles(roles),
 		NotBefore: now.Unix(), NotAfter: until.Unix(), Nodes: nodes,
 	})
@@ -211,14 +209,20 @@ func (c *Chain) extend(key crypto.PrivKey, cert Cert) (*Chain, error) {
 }
 
 // Verify checks that the chain makes subject a member of mesh at the time now, and returns its
-// sorted roles. It returns ErrNotMember, ErrExpired or ErrWrongMesh otherwise.
+// sorted roles. It returns ErrNotMember, ErrExpired or ErrWrongMesh otherwise. A shortened chain needs
+// [Chain.VerifyBelow].
 func (c *Chain) Verify(mesh, subject peer.ID, now time.Time) ([]string, error) {
 	return c.VerifySeen(nil, mesh, subject, now)
 }
 
 // VerifySeen is like Verify but skips the signatures that seen has already verified.
 func (c *Chain) VerifySeen(seen *Seen, mesh, subject peer.ID, now time.Time) ([]string, error) {
-	cert, err := c.verify(seen, mesh, now)
+	return c.VerifyBelow(seen, nil, mesh, subject, now)
+}
+
+// verifyMember is like verify for a chain that must end in subject, and returns its roles.
+func (c *Chain) verifyMember(seen *Seen, above *Cert, mesh, subject peer.ID, now time.Time) ([]string, error) {
+	cert, err := c.verify(seen, above, mesh, now)
 	if err != nil {
 		return nil, err
 	}
@@ -228,22 +232,21 @@ func (c *Chain) VerifySeen(seen *Seen, mesh, subject peer.ID, now time.Time) ([]
 	return slices.Clone(cert.Roles), nil
 }
 
-// verify checks every link and returns the last certificate.
-func (c *Chain) verify(seen *Seen, mesh peer.ID, now time.Time) (*Cert, error) {
+// verify checks every link, of which the first must follow above, and returns the last certificate.
+func (c *Chain) verify(seen *Seen, above *Cert, mesh peer.ID, now time.Time) (*Cert, error) {
 	certs, err := c.certs()
 	if err != nil {
 		return nil, err
 	}
-	above := &Cert{Subject: mesh, Roles: AllRoles()}
 	for i := range certs {
 		cert := &certs[i]
 		if cert.Mesh != mesh {
 			return nil, fmt.Errorf("%w: %s", ErrWrongMesh, cert.Mesh)
 		}
-		if err := cert.follows(above, i == 0); err != nil {
+		if err := cert.follows(above); err != nil {
 			return nil, err
 		}
-		if err := seen.verify(c.Links[i], above.Subject); err != nil {
+		if err := seen.verify(c.signedLinks()[i], above.Subject); err != nil {
 			return nil, fmt.Errorf("%w: certificate %d: %w", ErrNotMember, i, err)
 		}
 		if err := cert.inDate(now, i == len(certs)-1); err != nil {
@@ -255,13 +258,13 @@ func (c *Chain) verify(seen *Seen, mesh peer.ID, now time.Time) (*Cert, error) {
 }
 
 // follows checks that the parent certificate may issue c.
-func (c *Cert) follows(above *Cert, first bool) error {
+func (c *Cert) follows(above *Cert) error {
 	switch {
 	case c.Issuer != above.Subject:
 		return fmt.Errorf("%w: the chain is broken", ErrNotMember)
 	case above.Invite && c.Invite:
 		return fmt.Errorf("%w: an invitation cannot issue another invitation", ErrNotMember)
-	case !above.Invite && !first && !slices.Contains(above.Roles, RoleAdmin):
+	case !above.Invite && !slices.Contains(above.Roles, RoleAdmin):
 		return fmt.Errorf("%w: its issuer is not an admin", ErrNotMember)
 	case above.Invite && c.NotBefore > above.NotAfter:
 		return fmt.Errorf("%w: the invitation ended at %s", ErrExpired, date(above.NotAfter))
@@ -341,8 +344,8 @@ func (c *Chain) certs() ([]Cert, error) {
 	if c == nil || len(c.Links) == 0 || len(c.Links) > MaxChain {
 		return nil, fmt.Errorf("%w: no chain of 1 to %d certificates", ErrNotMember, MaxChain)
 	}
-	out := make([]Cert, len(c.Links))
-	for i, link := range c.Links {
+	out := make([]Cert, len(c.signedLinks()))
+	for i, link := range c.signedLinks() {
 		if len(link.Body) > maxCertBody {
 			return nil, fmt.Errorf("%w: certificate %d is too long", ErrNotMember, i)
 		}

@@ -58,7 +58,7 @@ func (c *Chain) Remove(admin crypto.PrivKey, r Removal) (Signed, error) {
 		return Signed{}, fmt.Errorf("removing: %w", err)
 	}
 	r.Chain = c.Encode()
-	if err := r.check(nil, r.Mesh); err != nil {
+	if err := r.check((*Chain).VerifyOwn, r.Mesh); err != nil {
 		return Signed{}, fmt.Errorf("removing: %w", err)
 	}
 	body := Encode(r)
@@ -71,6 +71,16 @@ func (c *Chain) Remove(admin crypto.PrivKey, r Removal) (Signed, error) {
 // OpenRemoval verifies that s is a removal from mesh by an admin, and returns it. Otherwise it
 // returns ErrNotMember, ErrNotAdmin, ErrExpired or ErrWrongMesh.
 func OpenRemoval(seen *Seen, s Signed, mesh peer.ID, now time.Time) (*Removal, error) {
+	return OpenRemovalWith(func(c *Chain, mesh, by peer.ID, at time.Time) ([]string, error) {
+		return c.VerifySeen(seen, mesh, by, at)
+	}, s, mesh, now)
+}
+
+// ChainVerifier is a function like [Chain.Verify].
+type ChainVerifier func(c *Chain, mesh, subject peer.ID, now time.Time) (roles []string, err error)
+
+// OpenRemovalWith is like OpenRemoval for a caller that can verify shortened chains.
+func OpenRemovalWith(verifyChain ChainVerifier, s Signed, mesh peer.ID, now time.Time) (*Removal, error) {
 	var r Removal
 	if len(s.Body) > MaxRemovalBytes {
 		return nil, fmt.Errorf("%w: a removal of %d bytes", ErrNotMember, len(s.Body))
@@ -81,7 +91,7 @@ func OpenRemoval(seen *Seen, s Signed, mesh peer.ID, now time.Time) (*Removal, e
 	if r.At > now.Add(MaxClockError).Unix() {
 		return nil, fmt.Errorf("%w: a removal dated %s, which is in the future; check this machine's clock", ErrExpired, date(r.At))
 	}
-	if err := r.check(seen, mesh); err != nil {
+	if err := r.check(verifyChain, mesh); err != nil {
 		return nil, err
 	}
 	if err := verify(domainRemoval, s, r.By); err != nil {
@@ -91,7 +101,7 @@ func OpenRemoval(seen *Seen, s Signed, mesh peer.ID, now time.Time) (*Removal, e
 }
 
 // check validates a removal's bounds and that its author was an admin at the time.
-func (r *Removal) check(seen *Seen, mesh peer.ID) error {
+func (r *Removal) check(verifyChain ChainVerifier, mesh peer.ID) error {
 	switch {
 	case r.Mesh != mesh:
 		return fmt.Errorf("%w: a removal from %s", ErrWrongMesh, r.Mesh)
@@ -104,7 +114,7 @@ func (r *Removal) check(seen *Seen, mesh peer.ID) error {
 	if err != nil {
 		return err
 	}
-	roles, err := chain.VerifySeen(seen, mesh, r.By, time.Unix(r.At, 0))
+	roles, err := verifyChain(chain, mesh, r.By, time.Unix(r.At, 0))
 	if err != nil {
 		return err
 	}
@@ -134,7 +144,7 @@ type Grant struct {
 	Nodes   int // the number of members that the invitation admits
 }
 
-// Grants returns the steps of a chain, starting with the founder.
+// Grants returns the steps of a chain, starting with the founder or after the anchor.
 func (c *Chain) Grants() []Grant {
 	certs, _ := c.certs() // an invalid chain has none
 	var out []Grant

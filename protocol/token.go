@@ -119,7 +119,7 @@ func (t *Token) check(b []byte) error {
 // Redeem returns the chain that proves that member was invited. It returns ErrExpired if the token
 // has expired, and ErrToken if it was never valid.
 func (t *Token) Redeem(member peer.ID, now time.Time) (*Chain, error) {
-	if _, err := t.Chain.verify(nil, t.Mesh, now); err != nil {
+	if _, err := t.Chain.verify(nil, t.Chain.presumedIssuer(t.Mesh), t.Mesh, now); err != nil {
 		if errors.Is(err, ErrExpired) {
 			return nil, fmt.Errorf("this token is %w; ask for a new one (meshnode invite)", err)
 		}

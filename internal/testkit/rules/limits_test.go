@@ -38,6 +38,7 @@ var limitConstants = map[string]string{
 	"Other entries in the directories above a path's private entries":                "sandbox.maxParts",
 	"Term of a member certificate, which renews itself":                              "protocol.MemberValidity",
 	"Nodes removed with their inviter whose earlier jobs and results a node accepts": "auth.maxFormer",
+	"Present and former members of a mesh":                                           "auth.MaxRoster",
 	"Size at which a log file is rotated":                                            "daemon.maxLogBytes",
 	"Rotated log files that are kept":                                                "daemon.maxOldLogs",
 

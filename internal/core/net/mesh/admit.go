@@ -23,15 +23,18 @@ func (m *Mesh) admit(p peer.ID, h *auth.Hello) error {
 		if err := m.checkRoom(p); err != nil {
 			return err
 		}
-
 	}
-	added, err := m.roster.Admit(p, h.Chain, m.cfg.Clock())
+	ancestors := m.roster.Ancestors()
+	added, err := m.roster.AdmitHello(p, h, m.cfg.Clock())
 	if err != nil {
 		m.log.Info("peer refused", "peer", p, "err", err)
 		return err
 	}
 	if here := h.Region == m.id.Region; added && (here || m.invited(h.Chain)) {
 		m.detector.Admitted(p, h.Chain, here)
+	}
+	if m.roster.Ancestors() > ancestors {
+		m.revoker.Forward()
 	}
 	m.regions.NoteContact(p, h.Region)
 	m.book.SetRegion(p, h.Region)

@@ -60,7 +60,7 @@ func Inspect(dir string, now time.Time) DirState {
 		r.Until = chain.Until()
 		r.Mesh, r.CertErr = chain.Mesh()
 		if r.CertErr == nil && r.KeyErr == nil {
-			r.Roles, r.CertErr = chain.Verify(r.Mesh, r.ID, now)
+			r.Roles, r.CertErr = chain.VerifyOwn(r.Mesh, r.ID, now)
 		}
 	}
 	if _, err := h.LoadKey(datadir.MeshKeyFile); err != nil {

@@ -9,7 +9,6 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
-	"github.com/meshnode/meshnode/internal/core/net/mesh/auth"
 	"github.com/meshnode/meshnode/internal/core/net/mesh/link"
 	"github.com/meshnode/meshnode/internal/core/net/mesh/view"
 	"github.com/meshnode/meshnode/protocol"
@@ -78,7 +77,7 @@ func (m *Mesh) Roll() (ids []peer.ID, known bool) {
 	// A member's region is learned when it or its region is contacted, or from its mark. In a mesh of
 	// one region, members that were never contacted must be in that region.
 	single := len(m.regions.Names()) == 0
-	for _, e := range m.roster.Sample(auth.MaxRoster) {
+	for _, e := range m.roster.Current() {
 		region := cmp.Or(m.regions.RegionOf(e.Peer), m.marks.Of(e.Peer).Region)
 		presumed := region == "" && single
 		local := e.Peer == m.id.ID || region == m.id.Region || presumed

@@ -118,7 +118,7 @@ func New(cfg Config) (*Mesh, error) {
 	}
 	m.gate = &auth.Gate{
 		ID: id.ID, Self: auth.Hello{Mesh: id.Mesh, Chain: id.Chain.Encode(), Region: id.Region, Version: auth.ProtocolVersion},
-		Admit: m.admit, VerifyLegacy: m.verifyLegacy, Refused: m.rejectedInbound, IsRemoved: m.isRemoved,
+		Roster: m.roster, Admit: m.admit, VerifyLegacy: m.verifyLegacy, Refused: m.rejectedInbound, IsRemoved: m.isRemoved,
 		RefusedBy: m.refusedInbound,
 		Removed:   func(proof []protocol.Signed) { m.revoker.Apply(proof) },
 		Connected: m.isConnected, Wrap: m.activity.Track,

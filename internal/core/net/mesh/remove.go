@@ -56,7 +56,7 @@ func (m *Mesh) Remove(ctx context.Context, p peer.ID, compromised, withInvited b
 	stay := invited // one that was removed remains so, but the nodes that it invited depend on it
 	if withInvited {
 		stay = nil
-		if m.invitedThrough(p) {
+		if m.roster.IsInviterOfSelf(p) {
 			return api.Removed{}, fmt.Errorf("%s invited this node or one of its inviters: remove it without the nodes that it invited", p)
 		}
 	}
@@ -70,11 +70,6 @@ func (m *Mesh) Remove(ctx context.Context, p peer.ID, compromised, withInvited b
 	confirmed, live, err := m.publish(ctx, all)
 	remaining := slices.DeleteFunc(slices.Clone(stay), func(id peer.ID) bool { return m.roster.RemovalOf(id) != nil })
 	return api.Removed{Told: confirmed, Live: live, LetIn: remaining}, err
-}
-
-// invitedThrough reports whether p is among the inviters in this node's chain.
-func (m *Mesh) invitedThrough(p peer.ID) bool {
-	return slices.ContainsFunc(m.id.Chain.Grants(), func(g protocol.Grant) bool { return g.By == p })
 }
 
 // RevokeToken revokes the token with the given key. Nodes that have already used it remain members. It

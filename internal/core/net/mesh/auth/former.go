@@ -36,11 +36,7 @@ func (r *Roster) recall(p peer.ID, encoded []byte, now time.Time) error {
 	if !errors.As(err, new(*RemovedError)) {
 		return err
 	}
-	chain, err := protocol.DecodeChain(encoded)
-	if err != nil {
-		return err
-	}
-	roles, err := chain.VerifySeen(r.seen, r.mesh, p, now)
+	former, err := r.open(p, encoded, nil, now)
 	if err != nil {
 		return err
 	}
@@ -48,7 +44,8 @@ func (r *Roster) recall(p peer.ID, encoded []byte, now time.Time) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if e := r.members[p]; e == nil || !slices.Equal(e.chain, encoded) {
-		r.keepFormer(p, &entry{chain: encoded, roles: roles, out: r.removed.revocationOf(p, chain.Grants())})
+		former.out = r.removed.revocationOf(p, former.lineage, nil)
+		r.keepFormer(p, former)
 	}
 	return nil
 }
@@ -57,6 +54,7 @@ func (r *Roster) recall(p peer.ID, encoded []byte, now time.Time) error {
 func (r *Roster) keepFormer(p peer.ID, e *entry) {
 	if r.former[p] == nil && len(r.former) < maxFormer {
 		r.former[p] = e
+		r.keepAncestor(e.above)
 		r.dirty = true
 	}
 }

@@ -64,6 +64,8 @@ type Hello struct {
 	Region string
 	// Version is the node's ProtocolVersion.
 	Version uint
+
+	offered *ancestor // the newest of those that the peer has sent after the hello
 }
 
 // verdict is the answer to a hello. An empty code admits the peer.
@@ -108,6 +110,7 @@ func refusal(err error) any {
 type Gate struct {
 	ID           peer.ID
 	Self         Hello
+	Roster       *Roster
 	Admit        func(p peer.ID, h *Hello) error     // returns why a peer is refused, or nil
 	VerifyLegacy func(p peer.ID, chain []byte) error // checks the chain of a peer of an earlier release
 	Refused      func(p peer.ID, err error)          // called for every inbound peer that is refused
@@ -214,8 +217,8 @@ func (g *Gate) outbound(conn net.Conn, p peer.ID) error {
 	if err := writeHandshake(conn, g.legacy.helloFor(p, g.Self)); err != nil {
 		return err
 	}
-	var r reply
-	if err := readAtMost(conn, maxReplyBytes, &r); err != nil {
+	r, err := g.readReply(conn)
+	if err != nil {
 		if errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) {
 			g.legacy.noteHangup(p)
 		}
@@ -234,7 +237,10 @@ func (g *Gate) outbound(conn net.Conn, p peer.ID) error {
 	if err := r.Verdict.err(p); err != nil {
 		return err
 	}
-	err := g.check(p, r.Hello)
+	err = g.checkAsking(conn, p, r.Hello, verdict{Code: codeAncestors})
+	if errors.Is(err, errAncestorsLacking) {
+		return err
+	}
 	if err == nil && relayed && g.Connected(p, true) {
 		return ErrConnected
 	}
@@ -266,7 +272,9 @@ func (g *Gate) inbound(conn net.Conn, p peer.ID) error {
 	if err := readHandshake(conn, &h); err != nil {
 		return err
 	}
-	if err := g.check(p, &h); err != nil {
+	if err := g.checkAsking(conn, p, &h, replyV1{Verdict: verdict{Code: codeAncestors}}); errors.Is(err, errAncestorsLacking) {
+		return err
+	} else if err != nil {
 		g.Refused(p, err)
 		err = errors.Join(err, writeHandshake(conn, refusal(err)))
 		if throughRelay(conn) {
@@ -284,8 +292,8 @@ func (g *Gate) inbound(conn net.Conn, p peer.ID) error {
 	if err := writeHandshake(conn, replyV1{Hello: &g.Self}); err != nil {
 		return err
 	}
-	var v verdict
-	if err := readHandshake(conn, &v); err != nil {
+	v, err := g.readVerdict(conn)
+	if err != nil {
 		return err
 	}
 	if err := v.err(p); err != nil {

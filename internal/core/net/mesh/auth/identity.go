@@ -110,7 +110,11 @@ func (id *Identity) orphaned(h datadir.Dir) bool {
 	if r.loadRemovals(h) != nil || r.removed.out[id.ID] != nil {
 		return false
 	}
-	return r.removed.revocationOf(id.ID, id.Chain.Grants()) != nil
+	own := lineage{own: id.Chain.Grants()}
+	if anchor, isShortened := id.Chain.Anchor(); isShortened {
+		own.above = r.findAncestor(anchor, nil)
+	}
+	return r.removed.revocationOf(id.ID, own, nil) != nil
 }
 
 // belongs reports whether the node has a certificate for the mesh. An invalid certificate counts,
@@ -149,7 +153,7 @@ func (id *Identity) resume(h datadir.Dir, now time.Time) error {
 	if err != nil {
 		return fmt.Errorf("loading %s: %w", datadir.CertFile, err)
 	}
-	if _, err := id.Chain.Verify(mesh, id.ID, lastValid(id.Chain, now)); err != nil {
+	if _, err := id.Chain.VerifyOwn(mesh, id.ID, lastValid(id.Chain, now)); err != nil {
 		return fmt.Errorf("the certificate in %s is not valid: %w; if the time is right, join again in a new --dir with a new token (meshnode invite)", h, err)
 	}
 	id.Mesh = mesh

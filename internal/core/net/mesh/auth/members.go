@@ -9,7 +9,6 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/sorting"
-	"github.com/meshnode/meshnode/protocol"
 )
 
 // List returns all known current and removed members, sorted by ID. It includes members that
@@ -18,15 +17,16 @@ func (r *Roster) List() []api.Admission {
 	now := r.Clock()
 	r.mu.RLock()
 	defer r.mu.RUnlock()
-	out := []api.Admission{}
+	out, index := []api.Admission{}, map[peer.ID]int{}
 	for p, e := range r.members {
 		if !now.Before(e.until) || e.out != nil && r.removed.out[p] == nil {
 			continue
 		}
 		a := api.Admission{ID: p, Roles: slices.Clone(e.roles), Until: e.until.UTC()}
-		if chain, err := protocol.DecodeChain(e.chain); err == nil { // the chain was verified on arrival
-			a.InvitedBy = chain.Inviter()
+		if last := e.own[len(e.own)-1]; last.Key != "" {
+			a.InvitedBy = last.By
 		}
+		index[p] = len(out)
 		out = append(out, a)
 	}
 	for p, o := range r.removed.out {
@@ -34,8 +34,8 @@ func (r *Roster) List() []api.Admission {
 		if rec.Key {
 			continue
 		}
-		i := slices.IndexFunc(out, func(a api.Admission) bool { return a.ID == p })
-		if i < 0 {
+		i, isListed := index[p]
+		if !isListed {
 			i, out = len(out), append(out, api.Admission{ID: p})
 		}
 		out[i].Roles, out[i].Until = []string{}, time.Unix(o.at, 0).UTC()
@@ -61,17 +61,23 @@ func (r *Roster) Expiries() map[peer.ID]time.Time {
 func (r *Roster) InvitedBy(p, mesh peer.ID) (all []peer.ID, founder, known bool) {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
-	for q, e := range r.members {
-		for _, g := range grantsOf(e.chain) {
-			if g.By == p && !slices.Contains(all, g.To) {
+	visit := func(l lineage) {
+		for _, g := range l.own {
+			if g.By == p {
 				all = append(all, g.To)
 			}
 			founder = founder || g.By == mesh && g.To == p
-			known = known || g.To == p || q == p
+			known = known || g.To == p
 		}
 	}
+	for _, e := range r.members {
+		visit(e.lineage)
+	}
+	for _, a := range r.ancestors {
+		visit(a.lineage)
+	}
 	slices.Sort(all)
-	return all, founder, known
+	return slices.Compact(all), founder, known
 }
 
 // UsersOf returns the nodes that joined with the token that has this key.
@@ -79,4 +85,16 @@ func (r *Roster) UsersOf(key peer.ID) []peer.ID {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
 	return slices.Clone(r.spent[key])
+}
+
+// IsInviterOfSelf reports whether p is among the inviters between the founder and this node.
+func (r *Roster) IsInviterOfSelf(p peer.ID) bool {
+	r.mu.RLock()
+	defer r.mu.RUnlock()
+	for g := range r.self.grants() {
+		if g.By == p {
+			return true
+		}
+	}
+	return false
 }

@@ -24,7 +24,7 @@ func (id *Identity) restore(h datadir.Dir, now time.Time) error {
 		}
 		mesh, err := chain.Mesh()
 		if err == nil {
-			_, err = chain.Verify(mesh, id.ID, now)
+			_, err = chain.VerifyOwn(mesh, id.ID, now)
 		}
 		if err != nil {
 			return nil

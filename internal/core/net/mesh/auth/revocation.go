@@ -5,14 +5,12 @@ import (
 	"cmp"
 	"crypto/sha256"
 	"fmt"
-	"maps"
 	"slices"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/internal/core/net/mesh/datadir"
-	"github.com/meshnode/meshnode/internal/core/net/mesh/setsync"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -20,9 +18,10 @@ import (
 // evaluates the set in the same way, so the order of arrival does not matter.
 
 const (
-	// maxRemovals bounds the number of records, and maxRemovalsBytes their total size.
-	maxRemovals      = setsync.MaxRecords
-	maxRemovalsBytes = 8 << 20
+	// maxRemovals bounds the number of records, and maxRemovalsBytes their total size. The rest of a set and of
+	// its file is for the ancestors.
+	maxRemovals      = MaxRoster
+	maxRemovalsBytes = datadir.MaxListBytes * 3 / 4
 )
 
 // RemovedError reports that a node is no longer allowed in the mesh. It wraps protocol.ErrRemoved.
@@ -56,7 +55,7 @@ type removal struct {
 	signed protocol.Signed
 	sum    [sha256.Size]byte
 	open   *protocol.Removal
-	grants []protocol.Grant // the signer's chain
+	by     lineage // of the signer
 }
 
 // revocation combines all records about one member or key.
@@ -79,81 +78,95 @@ func (o *revocation) signsUntil() time.Time {
 // removals is the part of a roster that holds revocations. The roster's lock guards it.
 type removals struct {
 	records map[[sha256.Size]byte]*removal
+	sorted  []*removal // by date
 	bytes   int
 	out     map[peer.ID]*revocation
 }
 
-// Remove adds a revocation record and reports whether it is new. Its effect also depends on the
-// other records.
-func (r *Roster) Remove(s protocol.Signed, now time.Time) (isNew bool, err error) {
-	rec := &removal{signed: s, sum: sha256.Sum256(protocol.Encode(s))}
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.removed.records[rec.sum] != nil {
-		return false, nil
+// add stores verified records, and applies them.
+func (r *removals) add(records []*removal) (isNew bool, err error) {
+	if r.records == nil {
+		r.records = map[[sha256.Size]byte]*removal{}
+		r.out = map[peer.ID]*revocation{}
 	}
-	if rec.open, err = protocol.OpenRemoval(r.seen, s, r.mesh, now); err != nil {
-		return false, err
-	}
-	if len(r.removed.records) >= maxRemovals || r.removed.bytes+len(s.Body) > maxRemovalsBytes {
-		return false, fmt.Errorf("%w: the mesh remembers %d removals", ErrFull, len(r.removed.records))
-	}
-	rec.grants = grantsOf(rec.open.Chain)
-	if r.removed.records == nil {
-		r.removed.records = map[[sha256.Size]byte]*removal{}
-	}
-	r.removed.records[rec.sum] = rec
-	r.removed.bytes += len(s.Body)
-	r.removed.evaluate()
-	for p, e := range r.members {
-		e.out = r.removed.revocationOf(p, grantsOf(e.chain))
-	}
-	for p, e := range r.former {
-		e.out = r.removed.revocationOf(p, grantsOf(e.chain))
-	}
-	return true, nil
-}
-
-// evaluate recomputes who is revoked. It applies the records in date order, and skips those whose
-// author was already revoked.
-func (r *removals) evaluate() {
-	all := r.sorted()
-	r.out = map[peer.ID]*revocation{}
-	for _, rec := range all {
-		if r.revocationOf(rec.open.By, rec.grants) != nil {
+	applied := len(r.sorted)
+	slices.SortFunc(records, compareRemovals)
+	for _, rec := range records {
+		if r.records[rec.sum] != nil {
 			continue
 		}
-		o := r.out[rec.open.Subject]
-		if o == nil {
-			o = &revocation{at: rec.open.At}
-			r.out[rec.open.Subject] = o
+		if len(r.records) >= maxRemovals || r.bytes+len(rec.signed.Body) > maxRemovalsBytes {
+			err = fmt.Errorf("%w: the mesh remembers %d removals", ErrFull, len(r.records))
+			break
 		}
-		o.last = rec
-		if rec.open.Compromised {
-			o.compromised = true
-		}
-		o.stay = map[peer.ID]struct{}{}
-		for _, p := range rec.open.Stay {
-			o.stay[p] = struct{}{}
-		}
+		r.records[rec.sum] = rec
+		r.sorted = append(r.sorted, rec)
+		r.bytes += len(rec.signed.Body)
+		isNew = true
+	}
+
+	if !slices.IsSortedFunc(r.sorted, compareRemovals) { // a late record may void those after it
+		slices.SortFunc(r.sorted, compareRemovals)
+		r.out = map[peer.ID]*revocation{}
+		applied = 0
+	}
+	for _, rec := range r.sorted[applied:] {
+		r.apply(rec)
+	}
+	return isNew, err
+}
+
+func compareRemovals(a, b *removal) int {
+	return cmp.Or(cmp.Compare(a.open.At, b.open.At), bytes.Compare(a.sum[:], b.sum[:]))
+}
+
+// apply gives effect to the next record in date order, unless its author is already revoked.
+func (r *removals) apply(rec *removal) {
+	if r.revocationOf(rec.open.By, rec.by, nil) != nil {
+		return
+	}
+	o := r.out[rec.open.Subject]
+	if o == nil {
+		o = &revocation{at: rec.open.At}
+		r.out[rec.open.Subject] = o
+	}
+	o.last = rec
+	if rec.open.Compromised {
+		o.compromised = true
+	}
+	o.stay = map[peer.ID]struct{}{}
+	for _, p := range rec.open.Stay {
+		o.stay[p] = struct{}{}
 	}
 }
 
-func (r *removals) sorted() []*removal {
-	return slices.SortedFunc(maps.Values(r.records), func(a, b *removal) int {
-		return cmp.Or(cmp.Compare(a.open.At, b.open.At), bytes.Compare(a.sum[:], b.sum[:]))
-	})
-}
+// verdicts caches the results of revocationAlong for ancestors while the records are unchanged.
+type verdicts map[*ancestor]*revocation
 
-// revocationOf returns the revocation that excludes p, whose chain has these grants, or nil.
-func (r *removals) revocationOf(p peer.ID, grants []protocol.Grant) *revocation {
+// revocationOf returns the revocation that excludes p, which has this lineage, or nil. The cache may be nil.
+func (r *removals) revocationOf(p peer.ID, l lineage, cache verdicts) *revocation {
 	if len(r.out) == 0 {
 		return nil
 	}
 	if o := r.out[p]; o != nil {
 		return o
 	}
-	for _, g := range grants {
+	return r.revocationAlong(l, cache)
+}
+
+// revocationAlong returns the revocation of the first inviter or token whose invitee does not stay, or nil.
+func (r *removals) revocationAlong(l lineage, cache verdicts) *revocation {
+	o, isCached := cache[l.above]
+	if l.above != nil && !isCached {
+		o = r.revocationAlong(l.above.lineage, cache)
+		if cache != nil {
+			cache[l.above] = o
+		}
+	}
+	if o != nil {
+		return o
+	}
+	for _, g := range l.own {
 		for _, by := range []peer.ID{g.By, g.Key} {
 			if o := r.out[by]; o != nil {
 				if _, stays := o.stay[g.To]; !stays {
@@ -165,13 +178,14 @@ func (r *removals) revocationOf(p peer.ID, grants []protocol.Grant) *revocation 
 	return nil
 }
 
-// error explains the revocation to p, whose chain has these grants.
-func (o *revocation) error(p peer.ID, grants []protocol.Grant) *RemovedError {
+// error explains the revocation to p, which has this lineage.
+func (o *revocation) error(p peer.ID, l lineage) *RemovedError {
 	rec := o.last.open
-	return &RemovedError{
-		Node: p, Subject: rec.Subject, By: rec.By, ByName: rec.ByName, At: time.Unix(o.at, 0), proof: o.last.signed,
-		token: slices.ContainsFunc(grants, func(g protocol.Grant) bool { return g.Key == rec.Subject }),
+	e := &RemovedError{Node: p, Subject: rec.Subject, By: rec.By, ByName: rec.ByName, At: time.Unix(o.at, 0), proof: o.last.signed}
+	if rec.Subject != p {
+		e.token = slices.ContainsFunc(slices.Collect(l.grants()), func(g protocol.Grant) bool { return g.Key == rec.Subject })
 	}
+	return e
 }
 
 // RemovalOf returns the reason why p is excluded, or nil.
@@ -179,62 +193,10 @@ func (r *Roster) RemovalOf(p peer.ID) *RemovedError {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
 	if e := r.members[p]; e != nil && e.out != nil {
-		return e.out.error(p, grantsOf(e.chain))
+		return e.out.error(p, e.lineage)
 	}
 	if o := r.removed.out[p]; o != nil {
-		return o.error(p, nil)
+		return o.error(p, lineage{})
 	}
 	return nil
-}
-
-// grantsOf returns the grants of a chain that has already been verified.
-func grantsOf(encoded []byte) []protocol.Grant {
-	chain, err := protocol.DecodeChain(encoded)
-	if err != nil {
-		return nil
-	}
-	return chain.Grants()
-}
-
-// removalSums returns the hashes of all records.
-func (r *Roster) removalSums() [][]byte {
-	r.mu.RLock()
-	defer r.mu.RUnlock()
-	out := make([][]byte, 0, len(r.removed.records))
-	for sum := range r.removed.records {
-		out = append(out, sum[:])
-	}
-	return out
-}
-
-// removalsMissingFrom returns the records whose hashes are not in have, as many as fit in one
-// message.
-func (r *Roster) removalsMissingFrom(have [][]byte) []protocol.Signed {
-	known := map[string]bool{}
-	for _, sum := range have {
-		known[string(sum)] = true
-	}
-	r.mu.RLock()
-	defer r.mu.RUnlock()
-	var out []protocol.Signed
-	room := setsync.MaxRecordBytes
-	for _, rec := range r.removed.sorted() {
-		size := len(rec.signed.Body) + len(rec.signed.Sig) + 32
-		if known[string(rec.sum[:])] || size > room {
-			continue
-		}
-		out, room = append(out, rec.signed), room-size
-	}
-	return slices.Clip(out)
-}
-
-// SaveRemovals writes all revocation records to their file.
-func (r *Roster) SaveRemovals(h datadir.Dir, sync bool) error {
-	r.mu.RLock()
-	var out []protocol.Signed
-	for _, rec := range r.removed.sorted() {
-		out = append(out, rec.signed)
-	}
-	r.mu.RUnlock()
-	return h.Write(datadir.RemovedFile, protocol.Encode(out), sync)
 }

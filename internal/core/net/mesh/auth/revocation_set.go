@@ -1,39 +1,175 @@
 package auth
 
 import (
+	"cmp"
+	"crypto/sha256"
 	"log/slog"
+	"time"
 
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/meshnode/meshnode/internal/core/net/mesh/datadir"
+	"github.com/meshnode/meshnode/internal/core/net/mesh/setsync"
 	"github.com/meshnode/meshnode/protocol"
 )
 
-// Revocations is the set of a roster's revocations, in the form in which package setsync spreads it. The
+// Revocations is the set of a roster's revocations and ancestors, in the form in which package setsync spreads it. The
 // exported fields must be set before use. It is safe for concurrent use.
 type Revocations struct {
 	Roster *Roster
 	Logger *slog.Logger
-	// Enforce is called after new revocations were added to the roster.
+	// Enforce is called after new records were added to the roster.
 	Enforce func()
 }
 
 // Sums implements setsync.Set.
-func (r Revocations) Sums() [][]byte { return r.Roster.removalSums() }
+func (r Revocations) Sums() [][]byte {
+	r.Roster.mu.RLock()
+	defer r.Roster.mu.RUnlock()
+	var out [][]byte
+	for _, a := range r.Roster.ancestors {
+		out = append(out, a.sum[:])
+	}
+	for _, rec := range r.Roster.removed.sorted {
+		out = append(out, rec.sum[:])
+	}
+	return out
+}
 
 // MissingFrom implements setsync.Set.
-func (r Revocations) MissingFrom(have [][]byte) []protocol.Signed {
-	return r.Roster.removalsMissingFrom(have)
+func (r Revocations) MissingFrom(have [][]byte) (out []protocol.Signed) {
+	known := map[string]bool{}
+	for _, sum := range have {
+		known[string(sum)] = true
+	}
+	room := setsync.MaxRecordBytes
+	for _, s := range r.Roster.recordsExcept(known) {
+		room -= len(s.Body) + len(s.Sig) + 32
+		if room < 0 || len(out) == setsync.MaxPage {
+			break
+		}
+		out = append(out, s)
+	}
+	return out
 }
 
 // Add implements setsync.Set.
 func (r Revocations) Add(list []protocol.Signed) (isNew bool) {
-	for _, s := range list {
-		fresh, err := r.Roster.Remove(s, r.Roster.Clock())
-		if err != nil {
-			r.Logger.Info("ignoring an invalid revocation", "err", err)
-		}
-		isNew = isNew || fresh
+	isNew, err := r.Roster.AddRecords(list, r.Roster.Clock())
+	if err != nil {
+		r.Logger.Info("ignoring an invalid revocation", "err", err)
 	}
 	if isNew {
 		r.Enforce()
 	}
 	return isNew
+}
+
+// recordsExcept returns the records whose hashes are not known. Each can be verified with those before it.
+func (r *Roster) recordsExcept(known map[string]bool) (out []protocol.Signed) {
+	r.mu.RLock()
+	defer r.mu.RUnlock()
+	for _, a := range r.sortedAncestors() {
+		if !known[string(a.sum[:])] {
+			out = append(out, a.record())
+		}
+	}
+	for _, rec := range r.removed.sorted {
+		if !known[string(rec.sum[:])] {
+			out = append(out, rec.signed)
+		}
+	}
+	return out
+}
+
+// Remove adds a revocation record and reports whether it is new. Its effect also depends on the
+// other records.
+func (r *Roster) Remove(s protocol.Signed, now time.Time) (isNew bool, err error) {
+	return r.AddRecords([]protocol.Signed{s}, now)
+}
+
+// AddRecords is like Remove for several revocations and ancestors. It skips the invalid ones, and returns the first
+// of their errors.
+func (r *Roster) AddRecords(all []protocol.Signed, now time.Time) (isNew bool, firstErr error) {
+	var opened []*removal
+	for _, s := range all {
+		if isAncestor(s) {
+			added, err := r.addAncestor(s.Body)
+			isNew, firstErr = isNew || added, cmp.Or(firstErr, err)
+		} else if rec, err := r.openRemoval(s, now); err != nil {
+			firstErr = cmp.Or(firstErr, err)
+		} else if rec != nil {
+			opened = append(opened, rec)
+		}
+	}
+
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	added, err := r.removed.add(opened)
+	for _, rec := range opened {
+		r.keepAncestor(rec.by.above)
+	}
+	isNew = isNew || added
+	if isNew {
+		r.markRevoked()
+	}
+	return isNew, cmp.Or(firstErr, err)
+}
+
+func (r *Roster) addAncestor(encoded []byte) (isNew bool, err error) {
+	a, err := r.openAncestor(encoded, nil)
+	if err != nil {
+		return false, err
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.keepAncestor(a), nil
+}
+
+// openRemoval verifies a record. It returns nil if the roster has it already.
+func (r *Roster) openRemoval(s protocol.Signed, now time.Time) (*removal, error) {
+	rec := &removal{signed: s, sum: sha256.Sum256(protocol.Encode(s))}
+	r.mu.RLock()
+	isKnown := r.removed.records[rec.sum] != nil
+	r.mu.RUnlock()
+	if isKnown {
+		return nil, nil
+	}
+
+	verify := func(chain *protocol.Chain, _, by peer.ID, at time.Time) (roles []string, err error) {
+		roles, rec.by, err = r.verify(chain, by, nil, at)
+		return roles, err
+	}
+	var err error
+	if rec.open, err = protocol.OpenRemovalWith(verify, s, r.mesh, now); err != nil {
+		return nil, err
+	}
+	return rec, nil
+}
+
+// markRevoked applies the records to all entries. The caller holds mu.
+func (r *Roster) markRevoked() {
+	cache := verdicts{}
+	for _, entries := range []map[peer.ID]*entry{r.members, r.former} {
+		for p, e := range entries {
+			e.out = r.removed.revocationOf(p, e.lineage, cache)
+		}
+	}
+}
+
+// SaveRemovals writes all revocations and ancestors to their file.
+func (r *Roster) SaveRemovals(h datadir.Dir, sync bool) error {
+	r.saving.Lock()
+	defer r.saving.Unlock()
+	r.mu.Lock()
+	r.hasUnsavedAncestors = false
+	r.mu.Unlock()
+
+	err := h.Write(datadir.RemovedFile, protocol.Encode(r.recordsExcept(nil)), sync)
+	if err != nil {
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		r.hasUnsavedAncestors = true
+	}
+	return err
 }

@@ -14,8 +14,12 @@ import (
 	"github.com/meshnode/meshnode/protocol"
 )
 
-// MaxRoster bounds the certificate chains in the roster. Each is under 2 KiB.
-const MaxRoster = 4096
+const (
+	// MaxRoster bounds the present and former members of a mesh. The chain of each takes up to 4 KiB.
+	MaxRoster = 100_000
+	// MaxSample bounds the entries in one message.
+	MaxSample = 4096
+)
 
 // ErrSpent is returned to a node whose token has been used up by others.
 var ErrSpent = errors.New("the token was already used by its maximum number of nodes; ask for a new one (meshnode invite)")
@@ -33,18 +37,25 @@ type Roster struct {
 	// Clock supplies the time for checking certificates.
 	Clock func() time.Time
 
+	saving sync.Mutex // keeps an older list of removals from replacing a newer one
+
 	mu      sync.RWMutex
 	members map[peer.ID]*entry
 	former  map[peer.ID]*entry    // see former.go
 	spent   map[peer.ID][]peer.ID // key of an invitation -> the members that used it
 	removed removals
 	dirty   bool
+
+	ancestors           map[protocol.ChainSum]*ancestor // see lineage.go
+	hasUnsavedAncestors bool
+	self                *entry            // nil before AdmitSelf
+	selfAnchor          protocol.ChainSum // zero unless its chain is shortened
 }
 
 type entry struct {
+	lineage
 	chain []byte // encoded
 	roles []string
-	until time.Time
 	out   *revocation // nil unless the member is revoked
 	self  bool
 }
@@ -56,63 +67,96 @@ func NewRoster(mesh peer.ID, seen *protocol.Seen) *Roster {
 	return &Roster{
 		mesh: mesh, seen: seen, Clock: time.Now,
 		members: map[peer.ID]*entry{}, former: map[peer.ID]*entry{}, spent: map[peer.ID][]peer.ID{},
+		ancestors: map[protocol.ChainSum]*ancestor{},
 	}
 }
 
 // Admit verifies and stores the chain of p, and reports whether it is new. It returns a
 // *RemovedError if p is revoked.
 func (r *Roster) Admit(p peer.ID, encoded []byte, now time.Time) (added bool, err error) {
-	if known, err := r.knows(p, encoded, now); known {
-		return false, err
-	}
-	chain, err := protocol.DecodeChain(encoded)
-	if err != nil {
-		return false, err
-	}
-	roles, err := chain.VerifySeen(r.seen, r.mesh, p, now)
-	if err != nil {
-		return false, err
-	}
-	grants := chain.Grants()
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	out := r.removed.revocationOf(p, grants)
-	if out != nil && r.removed.out[p] == nil {
-		return false, out.error(p, grants) // the inviter may have made it up; see former.go
-	}
-	for _, g := range grants {
-		if users := r.spent[g.Key]; g.Key != "" && len(users) >= g.Nodes && !slices.Contains(users, g.To) {
-			return false, ErrSpent
-		}
-	}
-	if _, ok := r.members[p]; !ok && len(r.members) >= MaxRoster {
-		return false, fmt.Errorf("%w: the mesh remembers %d members", ErrFull, MaxRoster)
-	}
-	for _, g := range grants {
-		if g.Key != "" && !slices.Contains(r.spent[g.Key], g.To) {
-			r.spent[g.Key] = append(r.spent[g.Key], g.To)
-		}
-	}
-	if old := r.members[p]; old != nil && old.out != nil && !slices.Equal(old.chain, encoded) { // it has joined again
-		r.keepFormer(p, old)
-	}
-	r.members[p] = &entry{chain: encoded, roles: roles, until: chain.Until(), out: out}
-	r.dirty = true
-	if out != nil {
-		return false, out.error(p, grants)
-	}
-	return true, nil
+	return r.AdmitHello(p, &Hello{Chain: encoded}, now)
 }
 
-// AdmitSelf stores this node's own chain. Its roles do not expire here; see lastValid.
-func (r *Roster) AdmitSelf(id *Identity, now time.Time) error {
-	if _, err := r.Admit(id.ID, id.Chain.Encode(), lastValid(id.Chain, now)); err != nil {
-		return err
+// AdmitHello is like Admit for the chain of a handshake, which may have brought its ancestors.
+func (r *Roster) AdmitHello(p peer.ID, h *Hello, now time.Time) (added bool, err error) {
+	if known, err := r.knows(p, h.Chain, now); known {
+		return false, err
+	}
+	e, err := r.open(p, h.Chain, h.offered, now)
+	if err != nil {
+		return false, err
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.members[id.ID].self = true
+	err = r.add(p, e)
+	return err == nil, err
+}
+
+// open verifies the chain of p, and returns an entry for it.
+func (r *Roster) open(p peer.ID, encoded []byte, offered *ancestor, now time.Time) (*entry, error) {
+	chain, err := protocol.DecodeChain(encoded)
+	if err != nil {
+		return nil, err
+	}
+	roles, l, err := r.verify(chain, p, offered, now)
+	if err != nil {
+		return nil, err
+	}
+	return &entry{lineage: l, chain: encoded, roles: roles}, nil
+}
+
+// add stores a verified entry. It stores that of a member that was removed by name too, but fails. The caller holds mu.
+func (r *Roster) add(p peer.ID, e *entry) error {
+	e.out = r.removed.revocationOf(p, e.lineage, nil)
+	if e.out != nil && r.removed.out[p] == nil {
+		return e.out.error(p, e.lineage) // the inviter may have made it up; see former.go
+	}
+	var unrecorded []protocol.Grant
+	for g := range e.grants() {
+		switch users := r.spent[g.Key]; {
+		case g.Key == "" || slices.Contains(users, g.To):
+		case len(users) >= g.Nodes:
+			return ErrSpent
+		default:
+			unrecorded = append(unrecorded, g)
+		}
+	}
+	old := r.members[p]
+	if old == nil && len(r.members) >= MaxRoster {
+		return fmt.Errorf("%w: the mesh remembers %d members", ErrFull, MaxRoster)
+	}
+
+	for _, g := range unrecorded {
+		r.spent[g.Key] = append(r.spent[g.Key], g.To)
+	}
+	if old != nil && old.out != nil && !slices.Equal(old.chain, e.chain) { // it has joined again
+		r.keepFormer(p, old)
+	}
+	r.members[p] = e
+	r.dirty = true
+	if e.out == nil || old == nil { // a removed member can make any number of chains for itself
+		r.keepAncestor(e.above)
+	}
+	if e.out != nil {
+		return e.out.error(p, e.lineage)
+	}
 	return nil
+}
+
+// AdmitSelf stores this node's own chain, before any other. Its roles do not expire here; see lastValid.
+func (r *Roster) AdmitSelf(id *Identity, now time.Time) error {
+	roles, err := id.Chain.VerifyOwn(r.mesh, id.ID, lastValid(id.Chain, now))
+	if err != nil {
+		return err
+	}
+	anchor, isShortened := id.Chain.Anchor()
+	own := lineage{own: id.Chain.Grants(), until: id.Chain.Until(), isPartial: isShortened}
+
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.self = &entry{lineage: own, chain: id.Chain.Encode(), roles: roles, self: true}
+	r.selfAnchor = anchor.Sum
+	return r.add(id.ID, r.self)
 }
 
 // knows reports whether exactly this chain has been verified and is still valid. The error is
@@ -125,7 +169,7 @@ func (r *Roster) knows(p peer.ID, encoded []byte, now time.Time) (bool, error) {
 		return false, nil
 	}
 	if e.out != nil {
-		return true, e.out.error(p, grantsOf(e.chain))
+		return true, e.out.error(p, e.lineage)
 	}
 	return true, nil
 }
@@ -172,17 +216,32 @@ type RosterEntry struct {
 
 // Sample returns n random entries, or all entries if there are no more than n.
 func (r *Roster) Sample(n int) []RosterEntry {
+	out := r.entriesIf(func(*entry) bool { return true })
+	rand.Shuffle(len(out), func(i, j int) { out[i], out[j] = out[j], out[i] })
+	return out[:min(n, len(out))]
+}
+
+// Welcome returns the entries for a node that joins: at most MaxSample, and current members before removed ones.
+func (r *Roster) Welcome() []RosterEntry {
+	out := append(r.Current(), r.entriesIf(func(e *entry) bool { return e.out != nil })...)
+	return out[:min(MaxSample, len(out))]
+}
+
+// Current returns the entries of the members that were not removed.
+func (r *Roster) Current() []RosterEntry {
+	return r.entriesIf(func(e *entry) bool { return e.out == nil })
+}
+
+func (r *Roster) entriesIf(isWanted func(*entry) bool) []RosterEntry {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
-	out := make([]RosterEntry, 0, len(r.members))
+	out := []RosterEntry{}
 	for p, e := range r.members {
-		out = append(out, RosterEntry{Peer: p, Chain: e.chain})
+		if isWanted(e) {
+			out = append(out, RosterEntry{Peer: p, Chain: e.chain})
+		}
 	}
-	if len(out) <= n {
-		return out
-	}
-	rand.Shuffle(len(out), func(i, j int) { out[i], out[j] = out[j], out[i] })
-	return out[:n]
+	return out
 }
 
 // Entries returns the entries for those of ids that are known, including their former chains.
@@ -228,12 +287,20 @@ func decodeEntries(b []byte, except []peer.ID) ([]RosterEntry, error) {
 // Save writes the roster to its file if it has grown.
 func (r *Roster) Save(h datadir.Dir, sync bool) error {
 	r.mu.Lock()
-	dirty := r.dirty
-	r.dirty = false
+	dirty, hasUnsavedAncestors := r.dirty, r.hasUnsavedAncestors
 	r.mu.Unlock()
+	if hasUnsavedAncestors { // the entries cannot be loaded without them
+		if err := r.SaveRemovals(h, sync); err != nil {
+			return err
+		}
+	}
 	if !dirty {
 		return nil
 	}
+
+	r.mu.Lock()
+	r.dirty = false
+	r.mu.Unlock()
 	entries := r.Sample(MaxRoster)
 	entries = append(r.formerEntries(MaxRoster-len(entries)), entries...) // as in Entries
 	if err := h.Write(datadir.RosterFile, protocol.Encode(entries), sync); err != nil {
@@ -268,8 +335,9 @@ func (r *Roster) Load(h datadir.Dir, now time.Time, except ...peer.ID) error {
 // are skipped. Their dates were checked on arrival, and a slow clock must not undo them.
 func (r *Roster) loadRemovals(h datadir.Dir) error {
 	all, err := datadir.ReadList[protocol.Signed](h, datadir.RemovedFile, "removed members")
-	for _, s := range all {
-		_, _ = r.Remove(s, protocol.Never())
-	}
+	_, _ = r.AddRecords(all, protocol.Never())
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.hasUnsavedAncestors = false
 	return err
 }

@@ -40,7 +40,8 @@ const (
 	PortFile     = "port"        // the port of the previous run
 	RegionFile   = "region"      // the region of the previous run
 
-	maxFileSize = 16 << 20 // enough for a full roster
+	// MaxListBytes bounds every file. It is enough for a full roster.
+	MaxListBytes = 512 << 20
 )
 
 // Path returns the path of the named file.
@@ -56,7 +57,7 @@ func (h Dir) Read(name string) ([]byte, error) {
 	if err != nil {
 		return nil, h.unreadable(name, err)
 	}
-	if info.Size() > maxFileSize {
+	if info.Size() > MaxListBytes {
 		return nil, h.Damaged(name, nil, "it is too large (%d bytes)", info.Size())
 	}
 	b, err := os.ReadFile(h.Path(name))

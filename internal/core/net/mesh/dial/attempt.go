@@ -111,6 +111,9 @@ func (k *Dialer) absenceDelay(p peer.ID, c *target, now time.Time) time.Duration
 		return 0
 	}
 	absence := now.Sub(c.absent)
+	if absence >= departedAfter {
+		return departedRetryDelay
+	}
 	delay := min(absence/absenceDivisor, maxRetryDelay)
 	isPublic := func(a ma.Multiaddr) bool { return manet.IsPublicAddr(a) && !link.IsRelayed(a) }
 	if k.cfg.Book.hasGiven(p) || slices.ContainsFunc(k.cfg.Book.Addrs(p), isPublic) {

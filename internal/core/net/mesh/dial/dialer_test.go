@@ -168,6 +168,7 @@ func TestAbsentPeersAreDialedLessOften(t *testing.T) {
 		{"public", time.Hour, farRetryDelay},
 		{"given", time.Hour, farRetryDelay},
 		{"public", 24 * time.Hour, maxRetryDelay},
+		{"private", departedAfter, departedRetryDelay},
 		{"alive", time.Hour, maxRetryDelay},
 	} {
 		waiting := &target{absent: now.Add(-c.absent), next: now.Add(c.want), wait: c.want}

@@ -164,7 +164,7 @@ func (s *Set) merge(records map[peer.ID]record, all []protocol.Signed) (added bo
 
 // makeRoom reports whether records can take the mark of another node. Members displace other nodes.
 func (s *Set) makeRoom(records map[peer.ID]record, id peer.ID) bool {
-	const limit = setsync.MaxRecords - 1 // this node's own mark always fits
+	const limit = setsync.MaxPage - 1 // this node's own mark always fits
 	if len(records) >= limit && s.cfg.IsMember(id) {
 		maps.DeleteFunc(records, func(other peer.ID, _ record) bool { return !s.cfg.IsMember(other) })
 	}

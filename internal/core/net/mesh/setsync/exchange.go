@@ -14,10 +14,12 @@ import (
 
 const (
 	// MaxRecords bounds a set.
-	MaxRecords = 4096
+	MaxRecords = 1 << 17
+	// MaxPage bounds the hashes and the records in one frame. Earlier releases have no larger sets.
+	MaxPage = 4096
 	// MaxRecordBytes bounds the records in one message, leaving room for the hashes. Records that do not
 	// fit are sent in the next exchange.
-	MaxRecordBytes = protocol.MaxMessage - MaxRecords*(sha256.Size+2) - 1<<10
+	MaxRecordBytes = protocol.MaxMessage - MaxPage*(sha256.Size+2) - 1<<10
 )
 
 // message lists the records that the sender has, and carries those that the receiver lacks.
@@ -71,16 +73,46 @@ func (s *Syncer) Serve(stream network.Stream) {
 	}
 }
 
-func write(w io.Writer, m message) error { return protocol.WriteFrame(w, protocol.Encode(m)) }
+// frame is a message, or hashes that belong to the next one.
+type frame struct {
+	_       struct{} `cbor:",toarray"`
+	Have    [][]byte
+	Records []protocol.Signed
+	More    bool
+}
 
-func read(r *bufio.Reader) (message, error) {
-	var m message
-	b, err := protocol.ReadFrame(r, protocol.MaxMessage)
-	if err == nil {
-		err = protocol.Decode(b, &m)
+// UnmarshalCBOR implements cbor.Unmarshaler. It also reads a message.
+func (f *frame) UnmarshalCBOR(b []byte) error {
+	type plain frame
+	return protocol.DecodeGrown(b, 2, 3, (*plain)(f))
+}
+
+func write(w io.Writer, m message) error {
+	for ; len(m.Have) > MaxPage; m.Have = m.Have[MaxPage:] {
+		if err := protocol.WriteFrame(w, protocol.Encode(frame{Have: m.Have[:MaxPage], More: true})); err != nil {
+			return err
+		}
 	}
-	if err == nil && (len(m.Have) > MaxRecords || len(m.Records) > MaxRecords) {
-		err = fmt.Errorf("%w: %d records", protocol.ErrBounds, len(m.Have)+len(m.Records))
+	return protocol.WriteFrame(w, protocol.Encode(m))
+}
+
+func read(r *bufio.Reader) (m message, _ error) {
+	for {
+		var f frame
+		b, err := protocol.ReadFrame(r, protocol.MaxMessage)
+		if err == nil {
+			err = protocol.Decode(b, &f)
+		}
+		if err != nil {
+			return message{}, err
+		}
+
+		m.Have, m.Records = append(m.Have, f.Have...), f.Records
+		if len(m.Have) > MaxRecords || len(m.Records) > MaxPage {
+			return message{}, fmt.Errorf("%w: %d records", protocol.ErrBounds, len(m.Have)+len(m.Records))
+		}
+		if !f.More {
+			return m, nil
+		}
 	}
-	return m, err
 }

@@ -1,4 +1,4 @@
-// Package setsync spreads a small set of signed records to all members of a mesh.
+// Package setsync spreads a set of signed records to all members of a mesh.
 //
 // The author of a record sends it to all connected members. A member that learns of one forwards it to a
 // few neighbors and to other regions. Members also compare their sets when they connect, which reaches
@@ -46,7 +46,7 @@ const (
 type Set interface {
 	// Sums returns the hashes of all records, of which there are at most MaxRecords.
 	Sums() [][]byte
-	// MissingFrom returns the records whose hashes are not in have, up to MaxRecordBytes of them.
+	// MissingFrom returns the records whose hashes are not in have, up to MaxPage and MaxRecordBytes of them.
 	MissingFrom(have [][]byte) []protocol.Signed
 	// Add verifies and stores records, and reports whether any was new.
 	Add([]protocol.Signed) bool
@@ -150,9 +150,13 @@ func (s *Syncer) Broadcast(ctx context.Context, peers []peer.ID) int {
 
 // Apply adds records to the set. If any is new, it forwards them.
 func (s *Syncer) Apply(records []protocol.Signed) {
-	if !s.cfg.Set.Add(records) {
-		return
+	if s.cfg.Set.Add(records) {
+		s.Forward()
 	}
+}
+
+// Forward spreads the records that the set has gained.
+func (s *Syncer) Forward() {
 	var targets, local []peer.ID
 	for _, p := range s.cfg.Host.Network().Peers() {
 		if s.cfg.IsForeign(p) {

@@ -8,7 +8,6 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/internal/base/lifetime"
-	"github.com/meshnode/meshnode/internal/core/net/mesh/auth"
 	"github.com/meshnode/meshnode/internal/core/net/mesh/view"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -25,15 +24,14 @@ func (d *delegate) GetBroadcasts(overhead, limit int) [][]byte {
 	return d.broadcasts.queue.GetBroadcasts(overhead, limit)
 }
 
-// chainsPerSync is how many chains a periodic push/pull carries. A join carries all of them.
+// chainsPerSync is how many chains a periodic push/pull carries.
 const chainsPerSync = 8
 
 func (d *delegate) LocalState(join bool) []byte {
-	n := chainsPerSync
 	if join {
-		n = auth.MaxRoster
+		return protocol.Encode(d.cfg.Roster.Welcome())
 	}
-	return protocol.Encode(d.cfg.Roster.Sample(n))
+	return protocol.Encode(d.cfg.Roster.Sample(chainsPerSync))
 }
 
 func (d *delegate) MergeRemoteState(b []byte, _ bool) {

@@ -1,0 +1,207 @@
+package auth
+
+import (
+	"errors"
+	"log/slog"
+	"net"
+	"testing"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/meshnode/meshnode/internal/core/net/mesh/datadir"
+	"github.com/meshnode/meshnode/protocol"
+)
+
+// generations returns m and n members, each of which was invited by the one before it.
+func generations(t *testing.T, m member, n int) []member {
+	t.Helper()
+	all := []member{m}
+	for i := range n {
+		all = append(all, all[i].invite(t))
+	}
+	return all
+}
+
+func (m member) admitTo(r *Roster) error {
+	_, err := r.Admit(m.id, m.chain.Encode(), time.Now())
+	return err
+}
+
+// copyRecords sends a roster the records that it lacks, as package setsync would.
+func copyRecords(to, from *Roster) {
+	sender := Revocations{Roster: from}
+	receiver := Revocations{Roster: to, Logger: slog.New(slog.DiscardHandler), Enforce: func() {}}
+	for isNew := true; isNew; {
+		isNew = receiver.Add(sender.MissingFrom(receiver.Sums()))
+	}
+}
+
+func TestShortenedChainNeedsItsAncestors(t *testing.T) {
+	line := generations(t, newFounder(t), 30)
+	last, full := line[30], rosterOf(t, line...)
+	if len(last.chain.Links) > protocol.MaxChain {
+		t.Fatalf("the chain has %d links", len(last.chain.Links))
+	}
+	if _, err := last.chain.Verify(last.mesh, last.id, time.Now()); !errors.Is(err, protocol.ErrNotMember) {
+		t.Errorf("alone, it is verified with %v", err)
+	}
+
+	empty := NewRoster(last.mesh, nil)
+	if err := last.admitTo(empty); !errors.Is(err, protocol.ErrNoAncestor) {
+		t.Errorf("without ancestors: %v", err)
+	}
+	copyRecords(empty, full)
+	check(t, last.admitTo(empty))
+}
+
+// TestAnchorProvesNothing lets a stranger, and a member that is no admin, invite below an anchor.
+func TestAnchorProvesNothing(t *testing.T) {
+	line := generations(t, newFounder(t), 7)
+	token, err := protocol.NewToken(line[6].chain, line[6].key, nil, []string{protocol.RoleWork}, yesterday(), time.Now().Add(time.Hour))
+	check(t, err)
+	worker := redeem(t, token)
+	r := rosterOf(t, append(line, worker)...)
+	for name, c := range map[string]struct{ named, signer member }{
+		"another signer": {line[7], line[6]},
+		"no admin":       {worker, worker},
+	} {
+		sum := c.named.chain.Sum()
+		forger := c.signer
+		forger.chain = line[7].chain
+		forged := inviteAs(t, forger, sum)
+		if err := forged.admitTo(r); !errors.Is(err, protocol.ErrNotMember) || r.IsMember(forged.id) {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+}
+
+// inviteAs returns a member that m has invited in a mesh of the same ID, with its chain put below another anchor.
+func inviteAs(t *testing.T, m member, anchor protocol.ChainSum) member {
+	t.Helper()
+	self := protocol.Cert{Mesh: m.mesh, Subject: m.id, Issuer: m.id, Roles: protocol.AllRoles(), NotBefore: yesterday().Unix()}
+	self.NotAfter = self.NotBefore + int64(protocol.MemberValidity/time.Second)
+	body := protocol.Encode(self)
+	sig, err := m.key.Sign(append([]byte("meshnode certificate 1\n"), body...))
+	check(t, err)
+	m.chain = &protocol.Chain{Links: []protocol.Signed{{Body: anchor[:], Sig: []byte{}}, {Body: body, Sig: sig}}}
+	return m.invite(t)
+}
+
+func TestRemovalFollowsAShortenedChain(t *testing.T) {
+	line := generations(t, newFounder(t), 20)
+	r := rosterOf(t, line...)
+	revoke(t, r, line[20].remove(t, 3*time.Minute, protocol.Removal{Subject: line[2].id, Stay: []peer.ID{line[3].id}}))
+	if !r.IsMember(line[20].id) || r.IsMember(line[2].id) {
+		t.Error("a removal whose invitee stays has the wrong effect")
+	}
+	madeUp := generations(t, line[2], 20)
+	for _, m := range madeUp[1:] {
+		if m.admitTo(r) == nil {
+			t.Fatal("a removed member has admitted another")
+		}
+	}
+
+	revoke(t, r, line[0].remove(t, 2*time.Minute, protocol.Removal{Subject: line[4].id}))
+	for i, m := range line {
+		if want := i < 4 && i != 2; r.IsMember(m.id) != want {
+			t.Errorf("generation %d is a member: %v", i, !want)
+		}
+	}
+	if err := line[20].invite(t).admitTo(r); !errors.Is(err, protocol.ErrRemoved) {
+		t.Errorf("a descendant of the removed member: %v", err)
+	}
+}
+
+func gateOf(t *testing.T, m member, knows *Roster) *Gate {
+	t.Helper()
+	r := NewRoster(m.mesh, nil)
+	check(t, r.AdmitSelf(&Identity{ID: m.id, Chain: m.chain}, time.Now()))
+	if knows != nil {
+		copyRecords(r, knows)
+	}
+	return &Gate{
+		ID: m.id, Roster: r, Self: Hello{Mesh: m.mesh, Chain: m.chain.Encode(), Region: protocol.DefaultRegion, Version: ProtocolVersion},
+		Refused: func(peer.ID, error) {}, Connected: func(peer.ID, bool) bool { return false },
+		Admit: func(p peer.ID, h *Hello) error {
+			_, err := r.AdmitHello(p, h, time.Now())
+			return err
+		},
+	}
+}
+
+// shake runs a handshake, and returns the dialer's error.
+func shake(dialer, listener *Gate) error {
+	out, in := net.Pipe()
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		defer in.Close()
+		_ = listener.inbound(in, dialer.ID)
+	}()
+	err := dialer.outbound(out, listener.ID)
+	out.Close()
+	<-done
+	return err
+}
+
+func TestHandshakeBringsAncestors(t *testing.T) {
+	founder := newFounder(t)
+	left, right := generations(t, founder, 17), generations(t, founder, 24)
+	dialer, listener := gateOf(t, left[17], rosterOf(t, left...)), gateOf(t, right[24], rosterOf(t, right...))
+	check(t, shake(dialer, listener))
+	if !dialer.Roster.IsMember(listener.ID) || !listener.Roster.IsMember(dialer.ID) {
+		t.Error("two branches of a mesh do not admit each other")
+	}
+
+	newcomer := gateOf(t, left[17].invite(t), nil)
+	if err := shake(newcomer, gateOf(t, founder, nil)); err == nil || errors.As(err, new(*RefusedError)) {
+		t.Errorf("if neither has the ancestors, a newcomer must try elsewhere: %v", err)
+	}
+	check(t, shake(newcomer, listener))
+}
+
+// TestRosterOutlastsThousandsOfMembers replaces a mesh's machine again and again. The first ones invite their
+// successors, and a lasting admin invites the rest.
+func TestRosterOutlastsThousandsOfMembers(t *testing.T) {
+	const former, deep = 5000, 302
+	all := generations(t, newFounder(t), deep)
+	admin := all[deep]
+	for len(all) <= former {
+		all = append(all, admin.invite(t))
+	}
+	seen := &protocol.Seen{}
+	r := NewRoster(admin.mesh, seen)
+	var removals []protocol.Signed
+	for i, m := range all {
+		check(t, m.admitTo(r))
+		if i < deep {
+			removals = append(removals, admin.remove(t, time.Minute, protocol.Removal{Subject: m.id, Stay: []peer.ID{all[i+1].id}}))
+		} else if i > deep {
+			removals = append(removals, admin.remove(t, time.Minute, protocol.Removal{Subject: m.id}))
+		}
+	}
+	_, err := r.AddRecords(removals, time.Now())
+	check(t, err)
+
+	dir := datadir.Dir(t.TempDir())
+	check(t, r.Save(dir, false))
+	restarted, joined := NewRoster(admin.mesh, seen), NewRoster(admin.mesh, seen)
+	check(t, restarted.Load(dir, time.Now()))
+	copyRecords(joined, r)
+	newcomer := admin.invite(t)
+	for name, r := range map[string]*Roster{"restarted": restarted, "joined": joined} {
+		check(t, newcomer.admitTo(r))
+		for i, m := range all {
+			if isRefused := r.RemovalOf(m.id) != nil; isRefused != (i != deep) {
+				t.Fatalf("%s: member %d is refused: %v", name, i, isRefused)
+			}
+		}
+		if err := all[former].admitTo(r); !errors.Is(err, protocol.ErrRemoved) {
+			t.Errorf("%s: a removed member is admitted with %v", name, err)
+		}
+	}
+	if welcome := r.Welcome(); len(welcome) != MaxSample || welcome[0].Peer != admin.id {
+		t.Errorf("a newcomer gets %d entries, which begin with %s", len(welcome), welcome[0].Peer)
+	}
+}
