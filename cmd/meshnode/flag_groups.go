@@ -8,7 +8,7 @@ import "github.com/meshnode/meshnode/internal/cli/ui/help"
 const commonTaskFlags = "file return project python-env image on cpus gpus memory timeout retries"
 
 var (
-	taskEnvironment = help.Group{Title: "Environment", Names: "env secret network mount stdin workdir extra-env entrypoint pull-again instance-role"}
+	taskEnvironment = help.Group{Title: "Environment", Names: "env secret network mount workdir extra-env entrypoint pull-again instance-role"}
 	taskResources   = help.Group{Title: "More resources", Names: "gpu-memory resource require"}
 	taskLimits      = help.Group{Title: "Limits", Names: "grace output-limit log-limit expire allow-large"}
 	taskAccess      = help.Group{Title: "Ports and access", Names: "port share share-shell"}
@@ -31,7 +31,7 @@ var eachGroups = []help.Group{
 }
 
 var submitGroups = []help.Group{
-	{Title: "Common flags", Names: "wait name " + commonTaskFlags + " checkpoint"},
+	{Title: "Common flags", Names: "wait name " + commonTaskFlags + " checkpoint stdin"},
 	taskEnvironment,
 	taskResources,
 	{Title: "Arrays and dependencies", Names: "array jobs after after-any after-failure"},

@@ -127,13 +127,14 @@ var onlyIn = map[string]map[string]string{
 		"they only keep scripts of GNU parallel working": "basefile max-procs wd eta bar line-buffer ungroup group cleanup will-cite",
 	},
 	"submit": {
-		"each has arguments instead":         "array",
-		"the commands of each start at once": "after after-any after-failure begin cron timezone keep-runs",
-		"a command of each runs on one node": "nodes first-only host-network",
-		"only a script can resume":           "checkpoint preemptible",
-		"only a script can be entered":       "port share share-shell",
-		"only a script can be a service":     "replicas ready sticky update startup per-replica idle",
-		"each does not analyze its commands": "strict",
+		"each has arguments instead":          "array",
+		"the commands of each start at once":  "after after-any after-failure begin cron timezone keep-runs",
+		"a command of each runs on one node":  "nodes first-only host-network",
+		"only a script can resume":            "checkpoint preemptible",
+		"only a script can be entered":        "port share share-shell",
+		"only a script can be a service":      "replicas ready sticky update startup per-replica idle",
+		"each reads its arguments from stdin": "stdin",
+		"each does not analyze its commands":  "strict",
 	},
 }
 

@@ -196,7 +196,7 @@ func IsClosed(c <-chan struct{}) bool {
 
 // maxCharged bounds the duration by which work earns a rest. A process that was stopped or suspended meanwhile
 // would otherwise rest for a multiple of that absence.
-const maxCharged = 5 * time.Second
+const maxCharged = 30 * time.Second
 
 // RestFor returns the pause that keeps repeated work to a share of the time, given how long one round took.
 func RestFor(factor int, took time.Duration) time.Duration {

@@ -87,7 +87,7 @@ func TestCopyWorksAtAShorterPath(t *testing.T) {
 
 func checkCopy(t *testing.T, root string) {
 	const placeholder = 255
-	far := strings.Repeat("x", 256<<10-3) // the path then straddles two reads
+	far := strings.Repeat(" ", 256<<10-3) // the path then straddles two reads
 	outside := t.TempDir()
 	binary := func(prefix string) string {
 		padded := prefix + "/ssl:" + prefix + "/etc"
