@@ -11,6 +11,13 @@ type Scrubbed struct {
 	Others   int64          `json:"others"`   // files in the store that are not blocks
 }
 
+// BackedUp is the result of backing up a node.
+type BackedUp struct {
+	Dir         string `json:"dir"`
+	Bytes       int64  `json:"bytes"`        // in the whole backup
+	CopiedBytes int64  `json:"copied_bytes"` // the part that was new
+}
+
 // Checked is the result of verifying every block on a node and looking for missing ones.
 type Checked struct {
 	Scrubbed

@@ -21,6 +21,8 @@ type engine interface {
 	// It iterates over a snapshot. The key and the value are valid only during the call.
 	scan(prefix, from []byte, fn func(key, value []byte) (bool, error)) error
 	newBatch() writeBatch
+	// checkpoint creates a directory with a database that has all earlier writes. It shares the tables by hard links.
+	checkpoint(dir string) error
 }
 
 // keyWriter changes keys, either at once or as part of a batch.
@@ -43,6 +45,10 @@ type writeBatch interface {
 type pebbleEngine struct{ *pebble.DB }
 
 func (db pebbleEngine) newBatch() writeBatch { return db.NewBatch() }
+
+func (db pebbleEngine) checkpoint(dir string) error {
+	return db.Checkpoint(dir, pebble.WithFlushedWAL())
+}
 
 func (db pebbleEngine) read(key []byte) ([]byte, error) {
 	value, done, err := db.Get(key)

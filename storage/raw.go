@@ -45,7 +45,7 @@ func smallKey(c protocol.CID) []byte { return spaceKey(smallSpace, string(c)) }
 // path returns the name that flatfs gives to the file of a block.
 func (r *rawBlocks) path(c protocol.CID) string {
 	name := blockKey(c).BaseNamespace()
-	return filepath.Join(r.dir, "blocks", blockLayout.Func()(name), name+".data")
+	return filepath.Join(r.dir, BlocksDir, blockLayout.Func()(name), name+".data")
 }
 
 // size returns the size of a block in the database or in a file, or ErrNotFound.

@@ -80,7 +80,7 @@ func (r *rawBlocks) eachIn(ctx context.Context, space byte, fn func(c protocol.C
 
 // eachBlockFile calls block for each block file, and other for each stray file among them.
 func (r *rawBlocks) eachBlockFile(ctx context.Context, block func(path string, c protocol.CID, d fs.DirEntry) error, other func(path string)) error {
-	top := filepath.Join(r.dir, "blocks")
+	top := filepath.Join(r.dir, BlocksDir)
 	return filepath.WalkDir(top, func(path string, d fs.DirEntry, err error) error {
 		switch {
 		case errors.Is(err, fs.ErrNotExist):

@@ -125,6 +125,9 @@ func (s *Store) open(volatile bool) error {
 	if s.lock, err = lockFile(filepath.Join(s.dir, lockName)); err != nil {
 		return err
 	}
+	if err := os.RemoveAll(filepath.Join(s.dir, snapshotDir)); err != nil {
+		return err
+	}
 	s.ballast = newBallast(s.disk, filepath.Join(s.dir, "ballast"))
 	if volatile {
 		s.ballast.dir = ""
@@ -140,7 +143,7 @@ func (s *Store) open(volatile bool) error {
 	}
 	_, err = os.Stat(filepath.Join(s.dir, metaDir))
 	isNew := errors.Is(err, os.ErrNotExist)
-	if s.raw.data, err = openBlocks(filepath.Join(s.dir, "blocks")); err != nil {
+	if s.raw.data, err = openBlocks(filepath.Join(s.dir, BlocksDir)); err != nil {
 		return err
 	}
 	if s.raw.joined, err = joined.Open(filepath.Join(s.dir, "joined"), s.raw.unsynced, s.synced.unsyncedSince()); err != nil {

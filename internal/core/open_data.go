@@ -67,7 +67,7 @@ func (n *Node) openData() (err error) {
 	}
 	n.Entries.Handle(n.Wire)
 	n.Keys = kv.New(n.Entries, n.Group)
-	n.Registers = register.New(register.Config{Cluster: n.Cluster, Dir: n.Config.Path(registersDir), Scale: n.Config.scale, Logger: log})
+	n.Registers = register.New(register.Config{Cluster: n.Cluster, Dir: n.Config.Path(RegistersDir), Scale: n.Config.scale, Logger: log})
 	n.Pending = repair.NewPending()
 	n.Content = content.New(content.Config{
 		Cluster: n.Cluster, Store: n.Store, Replicas: n.Replicas, Entries: n.Entries, Pending: n.Pending, Group: n.Group, Logger: log,

@@ -37,7 +37,7 @@ func (n *Node) LookUpJob(ctx context.Context, job protocol.CID) (protocol.JobSta
 // openRunner creates what runs a single task.
 func (n *Node) openRunner() error {
 	c := n.Config
-	n.Secrets = secret.NewStore(c.Path(secretsFile), n.Cluster.Key())
+	n.Secrets = secret.NewStore(c.Path(SecretsFile), n.Cluster.Key())
 	keyring := secret.NewKeyring(n.Cluster.Key(), n.Mesh.ID(), n.Store)
 	n.openJobKeys(keyring)
 

@@ -47,14 +47,14 @@ import (
 
 // Entries in a node's directory.
 const (
-	StoreDir   = "store"
-	MeshDir    = datadir.Name
-	ScratchDir = "tmp"
-	TasksDir   = "tasks"
+	StoreDir     = "store"
+	MeshDir      = datadir.Name
+	ScratchDir   = "tmp"
+	TasksDir     = "tasks"
+	RegistersDir = "registers"
+	SecretsFile  = "secrets.age"
 
-	registersDir = "registers"
-	crashDir     = "crash"
-	secretsFile  = "secrets.age"
+	crashDir = "crash"
 )
 
 const (

@@ -67,6 +67,9 @@ func handleContent(mux *http.ServeMux, n *node.Node) {
 	route.Check.Handle(mux, func(ctx context.Context, q route.Rate, report api.Progress) (api.Checked, error) {
 		return n.Check(ctx, q.Rate, report)
 	})
+	route.Backup.Handle(mux, func(ctx context.Context, q route.BackupDir, report api.Progress) (api.BackedUp, error) {
+		return n.Backup(ctx, q.Path, report)
+	})
 }
 
 func handleIPFS(mux *http.ServeMux, n *node.Node) {

@@ -92,6 +92,15 @@ func New(cfg Config) *Switch {
 	return s
 }
 
+// RequestIn makes the node in a directory start paused, until it is told to resume.
+func RequestIn(dir string) error {
+	text, err := json.Marshal(request{})
+	if err != nil {
+		return err
+	}
+	return disk.ReplaceFile(filepath.Join(dir, fileName), text, true)
+}
+
 // expire returns p without its request if that has ended.
 func expire(p api.Pause, now time.Time) api.Pause {
 	if p.Until != nil && !now.Before(*p.Until) {

@@ -111,6 +111,9 @@ func (n *Node) handleContent(mux *http.ServeMux) {
 	finish(n, mux, route.Scrub, "Scrub", func(route.Rate) api.Scrubbed {
 		return api.Scrubbed{Blocks: 42, Bytes: 5 << 20, Damaged: damaged, Repaired: damaged[:1]}
 	})
+	finish(n, mux, route.Backup, "Backup", func(q route.BackupDir) api.BackedUp {
+		return api.BackedUp{Dir: q.Path, Bytes: 5 << 20, CopiedBytes: 1 << 20}
+	})
 	finish(n, mux, route.Check, "Check", func(route.Rate) api.Checked {
 		return api.Checked{
 			Scrubbed: api.Scrubbed{Blocks: 42, Bytes: 5 << 20, Damaged: damaged[:1], Repaired: damaged[:1]},

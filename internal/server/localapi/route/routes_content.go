@@ -73,6 +73,8 @@ var (
 	Scrub = transfer[Rate, api.Scrubbed]("POST /v1/scrub")
 	// Check takes the same `{"rate"}`, and returns the repaired and the lost content.
 	Check = transfer[Rate, api.Checked]("POST /v1/check")
+	// Backup copies the node to the local directory `{"path"}`, and returns `{"dir", "bytes", "copied_bytes"}`.
+	Backup = transfer[BackupDir, api.BackedUp]("POST /v1/backup")
 )
 
 // The routes of a private IPFS network.
@@ -155,6 +157,10 @@ type (
 	SizeReply struct {
 		Bytes int64 `json:"bytes"`
 	}
+	// BackupDir is the directory of a backup.
+	BackupDir struct {
+		Path string `json:"path"`
+	}
 	// CollectOptions and Collected convert to the types of package storage, which would link its database
 	// into every client.
 	CollectOptions struct {
@@ -168,5 +174,6 @@ type (
 	}
 )
 
-func (q *Import) localPath() *string { return &q.Path }
-func (q *Export) localPath() *string { return &q.Path }
+func (q *Import) localPath() *string    { return &q.Path }
+func (q *BackupDir) localPath() *string { return &q.Path }
+func (q *Export) localPath() *string    { return &q.Path }
