@@ -185,6 +185,8 @@ func (c *comparison) compareCall() {
 // compareFiles checks that the result is one of those that local runs can have.
 func (c *comparison) compareFiles(start start) {
 	predictions := c.predictions(start.files)
+	// An empty directory does not show removals, so only the messages tell such predictions apart.
+	slices.SortStableFunc(predictions, func(a, b prediction) int { return c.namedRemovals(b) - c.namedRemovals(a) })
 	var closest []difference
 	for _, p := range predictions {
 		differences := c.differences(p)
@@ -210,6 +212,20 @@ func (c *comparison) compareFiles(start start) {
 			c.fail(WrongResult, c.traitsOfSubject(start, d.subject), "%s; %s", d.text, c.result.Messages)
 		}
 	}
+}
+
+// namedRemovals counts the removals of a prediction if the result's messages name them all, and is 0 otherwise.
+func (c *comparison) namedRemovals(p prediction) (n int) {
+	for path, file := range p.returned {
+		if !slices.Equal(file.versions, []string{""}) {
+			continue
+		}
+		if !strings.Contains(c.result.Messages, "/"+path+", but there is nothing to remove") {
+			return 0
+		}
+		n++
+	}
+	return n
 }
 
 // accept finishes the checks of a result that matches a prediction.
