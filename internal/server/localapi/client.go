@@ -184,6 +184,6 @@ func (c *Client) WaitGone(ctx context.Context) bool {
 		if err == nil {
 			_ = conn.Close()
 		}
-		return err != nil && ctx.Err() == nil
+		return err != nil && ctx.Err() == nil && !os.IsTimeout(err) // a dial may see the deadline before ctx does
 	})
 }
