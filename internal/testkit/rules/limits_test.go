@@ -39,6 +39,7 @@ var limitConstants = map[string]string{
 	"Term of a member certificate, which renews itself":                              "protocol.MemberValidity",
 	"Nodes removed with their inviter whose earlier jobs and results a node accepts": "auth.maxFormer",
 	"Present and former members of a mesh":                                           "auth.MaxRoster",
+	"Admins at every seventh generation of invitations that have invited others":     "auth.maxAncestors",
 	"Size at which a log file is rotated":                                            "daemon.maxLogBytes",
 	"Rotated log files that are kept":                                                "daemon.maxOldLogs",
 

@@ -24,7 +24,7 @@ func (m *Mesh) admit(p peer.ID, h *auth.Hello) error {
 			return err
 		}
 	}
-	ancestors := m.roster.Ancestors()
+	ancestors := m.roster.NumAncestors()
 	added, err := m.roster.AdmitHello(p, h, m.cfg.Clock())
 	if err != nil {
 		m.log.Info("peer refused", "peer", p, "err", err)
@@ -33,7 +33,7 @@ func (m *Mesh) admit(p peer.ID, h *auth.Hello) error {
 	if here := h.Region == m.id.Region; added && (here || m.invited(h.Chain)) {
 		m.detector.Admitted(p, h.Chain, here)
 	}
-	if m.roster.Ancestors() > ancestors {
+	if m.roster.NumAncestors() > ancestors {
 		m.revoker.Forward()
 	}
 	m.regions.NoteContact(p, h.Region)

@@ -232,7 +232,7 @@ func (g *Gate) outbound(conn net.Conn, p peer.ID) error {
 		return g.awaitOtherDial(p, raceWait)
 	}
 	if r.Removal != nil {
-		g.Removed([]protocol.Signed{*r.Removal})
+		g.Removed(g.completeProof(conn, *r.Removal))
 	}
 	if err := r.Verdict.err(p); err != nil {
 		return err
@@ -272,11 +272,16 @@ func (g *Gate) inbound(conn net.Conn, p peer.ID) error {
 	if err := readHandshake(conn, &h); err != nil {
 		return err
 	}
-	if err := g.checkAsking(conn, p, &h, replyV1{Verdict: verdict{Code: codeAncestors}}); errors.Is(err, errAncestorsLacking) {
+	err := g.checkAsking(conn, p, &h, replyV1{Verdict: verdict{Code: codeAncestors}})
+	if errors.Is(err, errAncestorsLacking) {
 		return err
-	} else if err != nil {
+	}
+	if err != nil {
 		g.Refused(p, err)
 		err = errors.Join(err, writeHandshake(conn, refusal(err)))
+		if out, isRemoved := errors.AsType[*RemovedError](err); isRemoved && out.signer.above != nil {
+			_ = writeAncestors(conn, out.signer.ancestors()) // an earlier release hangs up
+		}
 		if throughRelay(conn) {
 			linger(conn)
 		}

@@ -141,7 +141,7 @@ func FuzzHandshake(f *testing.F) {
 			t.Fatal("an unverified member entered the roster")
 		}
 		g := &Gate{
-			Self: Hello{Mesh: self}, Admit: func(peer.ID, *Hello) error { return protocol.ErrNotMember },
+			Roster: NewRoster(self, nil), Self: Hello{Mesh: self}, Admit: func(peer.ID, *Hello) error { return protocol.ErrNotMember },
 			Connected: func(peer.ID, bool) bool { return false }, Refused: func(peer.ID, error) {},
 			VerifyLegacy: func(peer.ID, []byte) error { return protocol.ErrNotMember },
 			Removed:      func([]protocol.Signed) {},

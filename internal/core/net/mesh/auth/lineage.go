@@ -17,7 +17,10 @@ import (
 // A shortened chain names an ancestor; see protocol.Anchor. The roster has every ancestor of every chain that it has
 // verified. Ancestors are stored and spread with the removals, and a handshake carries those that a side lacks.
 
-// lineage is what the roster needs of a verified chain and its ancestors. It does not change.
+// maxAncestors bounds the ancestors, so that they always leave room for all removals in a set and in its file.
+const maxAncestors = 1 << 14
+
+// lineage is what the roster needs of a verified chain and its ancestors. Only a partial one changes.
 type lineage struct {
 	own   []protocol.Grant // of the chain itself
 	above *ancestor        // nil unless the chain is shortened
@@ -70,18 +73,22 @@ func (l lineage) grants() iter.Seq[protocol.Grant] {
 }
 
 // verify checks that a chain makes p a member. Its ancestor must be offered, which may be nil, or be in the roster.
-func (r *Roster) verify(chain *protocol.Chain, p peer.ID, offered *ancestor, now time.Time) (roles []string, _ lineage, err error) {
+func (r *Roster) verify(chain *protocol.Chain, p peer.ID, offered *ancestor, now time.Time) ([]string, lineage, error) {
 	l := lineage{own: chain.Grants(), until: chain.Until()}
 	var above *protocol.Chain
 	if anchor, isShortened := chain.Anchor(); isShortened {
 		l.above = r.findAncestor(anchor, offered)
 	}
 	if l.above != nil {
+		if len(l.above.chain.Links)+2 <= protocol.MaxChain {
+			return nil, lineage{}, fmt.Errorf("%w: its chain was shortened before it was full", protocol.ErrNotMember)
+		}
 		above = l.above.chain
 		l.until = slices.MinFunc([]time.Time{l.until, l.above.until}, time.Time.Compare)
 	}
 
-	if roles, err = chain.VerifyBelow(r.seen, above, r.mesh, p, now); err != nil {
+	roles, err := chain.VerifyBelow(r.seen, above, r.mesh, p, now)
+	if err != nil {
 		return nil, lineage{}, err
 	}
 	if now.Unix() > l.until.Unix() {
@@ -121,15 +128,21 @@ func (r *Roster) openAncestor(encoded []byte, offered *ancestor) (*ancestor, err
 	if err != nil {
 		return nil, err
 	}
-	_, l, err := r.verify(chain, subject, offered, chain.Since())
+	roles, l, err := r.verify(chain, subject, offered, chain.Since())
 	if err != nil {
 		return nil, err
+	}
+	if !slices.Contains(roles, protocol.RoleAdmin) || len(chain.Links)+2 <= protocol.MaxChain {
+		return nil, fmt.Errorf("%w: an ancestor must be the full chain of an admin", protocol.ErrNotMember)
 	}
 	return newAncestor(chain, l), nil
 }
 
 // keepAncestor stores a, which may be nil, and those above it. It reports whether a is new. The caller holds mu.
 func (r *Roster) keepAncestor(a *ancestor) (isNew bool) {
+	if !r.hasRoomFor(a) {
+		return false
+	}
 	for ; a != nil && r.ancestors[a.sum] == nil; a = a.above {
 		r.ancestors[a.sum] = a
 		isNew = true
@@ -141,13 +154,43 @@ func (r *Roster) keepAncestor(a *ancestor) (isNew bool) {
 	return isNew
 }
 
+// hasRoomFor reports whether a, which may be nil, and those above it fit. The caller holds mu.
+func (r *Roster) hasRoomFor(a *ancestor) bool {
+	n := len(r.ancestors)
+	for ; a != nil && r.ancestors[a.sum] == nil; a = a.above {
+		n++
+	}
+	return n <= maxAncestors
+}
+
 // completeSelf links this node's own chain to its ancestor, once that is known. The caller holds mu.
 func (r *Roster) completeSelf() {
-	if r.self == nil || r.ancestors[r.selfAnchor] == nil {
+	if r.self == nil || !r.self.isPartial || r.ancestors[r.selfAnchor] == nil {
 		return
 	}
 	r.self.above = r.ancestors[r.selfAnchor]
 	r.self.isPartial = false
+	r.self.out = r.removed.revocationOf(r.selfID, r.self.lineage, nil)
+}
+
+// postpone keeps a member's report of a chain for admitPostponed, if there is room.
+func (r *Roster) postpone(p peer.ID, encoded []byte) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if len(r.postponed) < MaxSample {
+		r.postponed[p] = encoded
+	}
+}
+
+// admitPostponed tries the chains again that have lacked their ancestors.
+func (r *Roster) admitPostponed() {
+	r.mu.Lock()
+	waiting := r.postponed
+	r.postponed = map[peer.ID][]byte{}
+	r.mu.Unlock()
+	for p, encoded := range waiting {
+		_, _ = r.Admit(p, encoded, r.Clock()) // an invalid chain is dropped
+	}
 }
 
 // ownAncestors returns the ancestors of this node's chain, oldest first. A node that is joining may have none yet.
@@ -167,8 +210,8 @@ func (r *Roster) sortedAncestors() []*ancestor {
 	})
 }
 
-// Ancestors returns the number of chains that shortened ones begin with, which only grows.
-func (r *Roster) Ancestors() int {
+// NumAncestors returns the number of chains that shortened ones begin with, which only grows.
+func (r *Roster) NumAncestors() int {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
 	return len(r.ancestors)

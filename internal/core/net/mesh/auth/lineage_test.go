@@ -205,3 +205,41 @@ func TestRosterOutlastsThousandsOfMembers(t *testing.T) {
 		t.Errorf("a newcomer gets %d entries, which begin with %s", len(welcome), welcome[0].Peer)
 	}
 }
+
+func TestChainMayArriveBeforeItsAncestors(t *testing.T) {
+	line := generations(t, newFounder(t), 17)
+	r := NewRoster(line[0].mesh, nil)
+	if line[17].admitTo(r) == nil {
+		t.Fatal("it is admitted without ancestors")
+	}
+	copyRecords(r, rosterOf(t, line...))
+	if !r.IsMember(line[17].id) {
+		t.Error("it is forgotten")
+	}
+}
+
+// TestMadeUpAncestorsDoNotCount spreads a chain that is not full, and then one of a removed inviter.
+func TestMadeUpAncestorsDoNotCount(t *testing.T) {
+	line := generations(t, newFounder(t), 7)
+	r := rosterOf(t, line[:7]...)
+	if isNew, err := r.Remove(protocol.Signed{Body: line[6].chain.Encode()}, time.Now()); isNew || err == nil {
+		t.Errorf("a short chain is new: %v, %v", isNew, err)
+	}
+	revoke(t, r, line[0].remove(t, time.Minute, protocol.Removal{Subject: line[6].id}))
+	revoke(t, r, protocol.Signed{Body: line[7].chain.Encode()})
+	if invited, _, _ := r.InvitedBy(line[6].id, line[0].mesh); len(invited) > 0 {
+		t.Errorf("a second removal would let %v stay", invited)
+	}
+}
+
+func TestRefusalProvesADeepAdminsRemoval(t *testing.T) {
+	founder := newFounder(t)
+	line, absent := generations(t, founder, 17), founder.invite(t)
+	knows := rosterOf(t, line...)
+	revoke(t, knows, line[17].remove(t, time.Minute, protocol.Removal{Subject: absent.id}))
+	dialer := gateOf(t, absent, nil)
+	dialer.Removed = func(proof []protocol.Signed) { _, _ = dialer.Roster.AddRecords(proof, time.Now()) }
+	if err := shake(dialer, gateOf(t, founder, knows)); !errors.Is(err, protocol.ErrRemoved) || dialer.Roster.RemovalOf(absent.id) == nil {
+		t.Errorf("the removed node has %v, and knows %v", err, dialer.Roster.RemovalOf(absent.id))
+	}
+}

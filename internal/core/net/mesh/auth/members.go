@@ -73,8 +73,11 @@ func (r *Roster) InvitedBy(p, mesh peer.ID) (all []peer.ID, founder, known bool)
 	for _, e := range r.members {
 		visit(e.lineage)
 	}
+	cache := verdicts{}
 	for _, a := range r.ancestors {
-		visit(a.lineage)
+		if r.removed.revocationAlong(a.lineage, cache) == nil { // a removed inviter may have made up any other
+			visit(a.lineage)
+		}
 	}
 	slices.Sort(all)
 	return slices.Compact(all), founder, known

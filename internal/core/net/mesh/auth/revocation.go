@@ -33,8 +33,9 @@ type RemovedError struct {
 	ByName  string
 	At      time.Time
 
-	token bool
-	proof protocol.Signed
+	token  bool
+	proof  protocol.Signed
+	signer lineage // of the proof
 }
 
 func (e *RemovedError) Error() string {
@@ -181,7 +182,10 @@ func (r *removals) revocationAlong(l lineage, cache verdicts) *revocation {
 // error explains the revocation to p, which has this lineage.
 func (o *revocation) error(p peer.ID, l lineage) *RemovedError {
 	rec := o.last.open
-	e := &RemovedError{Node: p, Subject: rec.Subject, By: rec.By, ByName: rec.ByName, At: time.Unix(o.at, 0), proof: o.last.signed}
+	e := &RemovedError{
+		Node: p, Subject: rec.Subject, By: rec.By, ByName: rec.ByName, At: time.Unix(o.at, 0),
+		proof: o.last.signed, signer: o.last.by,
+	}
 	if rec.Subject != p {
 		e.token = slices.ContainsFunc(slices.Collect(l.grants()), func(g protocol.Grant) bool { return g.Key == rec.Subject })
 	}

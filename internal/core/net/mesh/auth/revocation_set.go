@@ -90,40 +90,56 @@ func (r *Roster) Remove(s protocol.Signed, now time.Time) (isNew bool, err error
 
 // AddRecords is like Remove for several revocations and ancestors. It skips the invalid ones, and returns the first
 // of their errors.
-func (r *Roster) AddRecords(all []protocol.Signed, now time.Time) (isNew bool, firstErr error) {
+func (r *Roster) AddRecords(all []protocol.Signed, now time.Time) (isNew bool, err error) {
+	hasNewAncestors, ancestorErr := r.addAncestors(all)
 	var opened []*removal
+	var openErr error
 	for _, s := range all {
 		if isAncestor(s) {
-			added, err := r.addAncestor(s.Body)
-			isNew, firstErr = isNew || added, cmp.Or(firstErr, err)
-		} else if rec, err := r.openRemoval(s, now); err != nil {
-			firstErr = cmp.Or(firstErr, err)
-		} else if rec != nil {
+			continue
+		}
+		rec, err := r.openRemoval(s, now)
+		openErr = cmp.Or(openErr, err)
+		if rec != nil {
 			opened = append(opened, rec)
 		}
 	}
+	hasNewRemovals, addErr := r.addRemovals(opened)
 
+	if hasNewAncestors {
+		r.admitPostponed()
+	}
+	return hasNewAncestors || hasNewRemovals, cmp.Or(ancestorErr, openErr, addErr)
+}
+
+// addAncestors adds the ancestors among some records.
+func (r *Roster) addAncestors(all []protocol.Signed) (isNew bool, firstErr error) {
+	for _, s := range all {
+		if !isAncestor(s) {
+			continue
+		}
+		a, err := r.openAncestor(s.Body, nil)
+		firstErr = cmp.Or(firstErr, err)
+		r.mu.Lock()
+		if r.keepAncestor(a) {
+			isNew = true
+		}
+		r.mu.Unlock()
+	}
+	return isNew, firstErr
+}
+
+func (r *Roster) addRemovals(opened []*removal) (isNew bool, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	added, err := r.removed.add(opened)
+	isNew, err = r.removed.add(opened)
 	for _, rec := range opened {
 		r.keepAncestor(rec.by.above)
 	}
-	isNew = isNew || added
 	if isNew {
 		r.markRevoked()
 	}
-	return isNew, cmp.Or(firstErr, err)
-}
-
-func (r *Roster) addAncestor(encoded []byte) (isNew bool, err error) {
-	a, err := r.openAncestor(encoded, nil)
-	if err != nil {
-		return false, err
-	}
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.keepAncestor(a), nil
+	return isNew, err
 }
 
 // openRemoval verifies a record. It returns nil if the roster has it already.

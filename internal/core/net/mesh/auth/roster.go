@@ -48,7 +48,9 @@ type Roster struct {
 
 	ancestors           map[protocol.ChainSum]*ancestor // see lineage.go
 	hasUnsavedAncestors bool
-	self                *entry            // nil before AdmitSelf
+	postponed           map[peer.ID][]byte // unverified chains whose ancestors are unknown
+	self                *entry             // nil before AdmitSelf
+	selfID              peer.ID
 	selfAnchor          protocol.ChainSum // zero unless its chain is shortened
 }
 
@@ -67,14 +69,18 @@ func NewRoster(mesh peer.ID, seen *protocol.Seen) *Roster {
 	return &Roster{
 		mesh: mesh, seen: seen, Clock: time.Now,
 		members: map[peer.ID]*entry{}, former: map[peer.ID]*entry{}, spent: map[peer.ID][]peer.ID{},
-		ancestors: map[protocol.ChainSum]*ancestor{},
+		ancestors: map[protocol.ChainSum]*ancestor{}, postponed: map[peer.ID][]byte{},
 	}
 }
 
 // Admit verifies and stores the chain of p, and reports whether it is new. It returns a
-// *RemovedError if p is revoked.
+// *RemovedError if p is revoked. A chain whose ancestor is unknown is tried again when ancestors arrive.
 func (r *Roster) Admit(p peer.ID, encoded []byte, now time.Time) (added bool, err error) {
-	return r.AdmitHello(p, &Hello{Chain: encoded}, now)
+	added, err = r.AdmitHello(p, &Hello{Chain: encoded}, now)
+	if errors.Is(err, protocol.ErrNoAncestor) {
+		r.postpone(p, encoded)
+	}
+	return added, err
 }
 
 // AdmitHello is like Admit for the chain of a handshake, which may have brought its ancestors.
@@ -111,6 +117,10 @@ func (r *Roster) add(p peer.ID, e *entry) error {
 	if e.out != nil && r.removed.out[p] == nil {
 		return e.out.error(p, e.lineage) // the inviter may have made it up; see former.go
 	}
+	old := r.members[p]
+	if e.out != nil && old != nil { // a removed member can make any number of chains for itself
+		return e.out.error(p, e.lineage)
+	}
 	var unrecorded []protocol.Grant
 	for g := range e.grants() {
 		switch users := r.spent[g.Key]; {
@@ -121,22 +131,22 @@ func (r *Roster) add(p peer.ID, e *entry) error {
 			unrecorded = append(unrecorded, g)
 		}
 	}
-	old := r.members[p]
 	if old == nil && len(r.members) >= MaxRoster {
 		return fmt.Errorf("%w: the mesh remembers %d members", ErrFull, MaxRoster)
+	}
+	if !r.hasRoomFor(e.above) {
+		return fmt.Errorf("%w: the mesh remembers %d admins with full chains; ask another admin for a token", ErrFull, maxAncestors)
 	}
 
 	for _, g := range unrecorded {
 		r.spent[g.Key] = append(r.spent[g.Key], g.To)
 	}
-	if old != nil && old.out != nil && !slices.Equal(old.chain, e.chain) { // it has joined again
+	if old != nil && old.out != nil { // it has joined again
 		r.keepFormer(p, old)
 	}
 	r.members[p] = e
 	r.dirty = true
-	if e.out == nil || old == nil { // a removed member can make any number of chains for itself
-		r.keepAncestor(e.above)
-	}
+	r.keepAncestor(e.above)
 	if e.out != nil {
 		return e.out.error(p, e.lineage)
 	}
@@ -155,6 +165,7 @@ func (r *Roster) AdmitSelf(id *Identity, now time.Time) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.self = &entry{lineage: own, chain: id.Chain.Encode(), roles: roles, self: true}
+	r.selfID = id.ID
 	r.selfAnchor = anchor.Sum
 	return r.add(id.ID, r.self)
 }

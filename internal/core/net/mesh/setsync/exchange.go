@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"io"
+	"slices"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/network"
@@ -107,7 +108,12 @@ func read(r *bufio.Reader) (m message, _ error) {
 			return message{}, err
 		}
 
-		m.Have, m.Records = append(m.Have, f.Have...), f.Records
+		isLong := func(sum []byte) bool { return len(sum) > sha256.Size }
+		if slices.ContainsFunc(f.Have, isLong) || f.More && len(f.Have) != MaxPage {
+			return message{}, fmt.Errorf("%w: malformed hashes", protocol.ErrBounds)
+		}
+		m.Have = append(m.Have, f.Have...)
+		m.Records = f.Records
 		if len(m.Have) > MaxRecords || len(m.Records) > MaxPage {
 			return message{}, fmt.Errorf("%w: %d records", protocol.ErrBounds, len(m.Have)+len(m.Records))
 		}
