@@ -118,7 +118,8 @@ func (r *Roster) add(p peer.ID, e *entry) error {
 		return e.out.error(p, e.lineage) // the inviter may have made it up; see former.go
 	}
 	old := r.members[p]
-	if e.out != nil && old != nil { // a removed member can make any number of chains for itself
+	bringsAncestor := e.above != nil && r.ancestors[e.above.sum] == nil
+	if e.out != nil && old != nil && bringsAncestor { // a removed member can make any number of chains for itself
 		return e.out.error(p, e.lineage)
 	}
 	var unrecorded []protocol.Grant
@@ -141,7 +142,7 @@ func (r *Roster) add(p peer.ID, e *entry) error {
 	for _, g := range unrecorded {
 		r.spent[g.Key] = append(r.spent[g.Key], g.To)
 	}
-	if old != nil && old.out != nil { // it has joined again
+	if old != nil && old.out != nil && !slices.Equal(old.chain, e.chain) { // it has joined again
 		r.keepFormer(p, old)
 	}
 	r.members[p] = e
