@@ -182,3 +182,23 @@ func TestBackupOverwritesNothingElse(t *testing.T) {
 		t.Errorf("a node starts from an unfinished backup with %v", err)
 	}
 }
+
+func TestBackupKeepsWhatTheNodeHasLost(t *testing.T) {
+	n, backup := startNode(t, nil, Config{}), t.TempDir()
+	must(t, writeNumbered(t.Context(), n, t.TempDir(), 0))
+	_, err := n.Backup(t.Context(), backup, nil)
+	must(t, err)
+
+	files, err := filepath.Glob(filepath.Join(n.Status().Dir, "store", "blocks", "*", "*.data"))
+	must(t, err)
+	must(t, os.WriteFile(files[0], []byte("rotten"), 0o600))
+	scrubbed, err := n.Scrub(t.Context(), 0, nil)
+	must(t, err)
+	if _, err := n.Backup(t.Context(), t.TempDir(), nil); err == nil || len(scrubbed.Damaged) != 1 {
+		t.Errorf("a new backup lacks %v, and returned %v", scrubbed.Damaged, err)
+	}
+	_, err = n.Backup(t.Context(), backup, nil)
+	must(t, err)
+	must(t, n.Close())
+	wantNumbered(t, restoredCopy(t, backup, Config{}), 0, 1)
+}

@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"slices"
 	"context"
 	"fmt"
 	"os"
@@ -23,7 +24,8 @@ const (
 type Snapshot struct {
 	// Database is a directory of files. One that has the same name, size and time in two snapshots has not changed.
 	Database string
-	// Blocks are those that are too large for the database. [Store.Get] reads them.
+	// Blocks are those that are too large for the database. [Store.Get] reads them, unless they are lost;
+	// see [Integrity.Lost].
 	Blocks []protocol.CID
 }
 
@@ -50,6 +52,7 @@ func (s *Store) Snapshot(ctx context.Context, use func(Snapshot) error) error {
 	if err := s.meta.checkpoint(snapshot.Database); err != nil {
 		return fmt.Errorf("taking a snapshot of the store in %s: %w", s.dir, wrapFull(err))
 	}
+	snapshot.Blocks = s.integrity.Lost() // a lost block may be found, or another lost, during the listing
 	// The blocks come second, so they include every one that the database names.
 	add := func(c protocol.CID) error {
 		snapshot.Blocks = append(snapshot.Blocks, c)
@@ -58,5 +61,8 @@ func (s *Store) Snapshot(ctx context.Context, use func(Snapshot) error) error {
 	if err := s.raw.eachLargeBlock(ctx, add, func(string) {}); err != nil {
 		return fmt.Errorf("listing the blocks in %s: %w", s.dir, err)
 	}
+	snapshot.Blocks = append(snapshot.Blocks, s.integrity.Lost()...)
+	slices.Sort(snapshot.Blocks)
+	snapshot.Blocks = slices.Compact(snapshot.Blocks)
 	return use(snapshot)
 }

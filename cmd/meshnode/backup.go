@@ -21,7 +21,7 @@ private keys. DIR must be new, empty or an earlier backup of this node. A later 
 copies only what is new, and drops what the node no longer has.
 
 To restore, copy DIR to the place of the node's directory, and start the node. It stays
-paused, and so holds its open jobs and schedules, until meshnode resume.`,
+paused until meshnode resume. While it is alone, its open jobs and schedules thus wait.`,
 		example: "meshnode backup /mnt/usb/server",
 		args:    exactly(1, "a directory"),
 		json:    true,

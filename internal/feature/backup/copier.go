@@ -33,7 +33,7 @@ type copier struct {
 	done     int64 // blocks
 }
 
-// copyBlocks copies the blocks that the target lacks. If the store has lost some, it copies the others and fails.
+// copyBlocks copies the blocks that the target lacks. If the store has lost some of those, it copies the others and fails.
 func (c *copier) copyBlocks(ctx context.Context, blocks []protocol.CID) error {
 	var lost atomic.Int64
 	err := fanout.Do(ctx, parallelBlocks, blocks, func(ctx context.Context, block protocol.CID) error {
