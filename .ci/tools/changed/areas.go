@@ -58,7 +58,7 @@ var areas = []area{
 	{dir: pythonPackage, files: "_caller _wire _worker executor.py joblib.py pool.py",
 		python: "test_executor_futures.py test_forks.py test_groups.py test_joblib.py test_mesh.py test_placement.py test_pool.py test_workers.py"},
 	{dir: pythonPackage, files: "_caller/*_platforms.py _caller/*builds.py _caller/downloads.py _caller/indexes.py",
-		python: "test_build_plans.py test_other_platforms.py test_python_env.py"},
+		python: "test_build_plans.py test_locks.py test_other_platforms.py test_python_env.py"},
 	{dir: pythonPackage, files: "_client ports.py",
 		python: "test_content.py test_mesh.py test_own_node.py test_placement.py test_ports.py test_request_fields.py"},
 	{dir: pythonPackage, files: "_client/mounts.py", python: "test_mounts.py"},
