@@ -274,7 +274,7 @@ def of_environment(flags: Sequence[str] = ()) -> Listing | None:
     installers = {distributions.installer(info) for info in distributions.find(modules.sites()).values()}
     beside = Path(sys.prefix).parent
     candidates = [(beside, name) for name, _, tool in _LOCKS if tool in installers]
-    candidates += [(beside, name) for name, _, _ in _LOCKS[:1]]  # uv follows its lock whoever made the environment
+    candidates += [(beside, name) for name, _, _ in _LOCKS[:1]]  # uv follows its lock in any environment
     for directory in (Path.cwd(), *Path.cwd().parents):
         candidates += [(directory, name) for name, _, tool in _LOCKS[1:] if tool in installers]
     paths = (str(directory / name) for directory, name in candidates)

@@ -196,7 +196,7 @@ func (i *installer) withPip(ctx context.Context) error {
 	})
 }
 
-// whenChanged makes the environment anew, unless that has succeeded for the project's current description.
+// whenChanged rebuilds the environment, unless that has succeeded for the project's current description.
 func (i *installer) whenChanged(create func() error) error {
 	current := fmt.Append(nil, i.listing, i.selection)
 	for _, path := range []string{i.listing, filepath.Join(i.project, envplan.ProjectFile), filepath.Join(i.project, ".python-version")} {

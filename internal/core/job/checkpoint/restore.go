@@ -98,7 +98,7 @@ func (s *Service) fetchNewest(ctx context.Context, m *protocol.Manifest, found h
 }
 
 // fetchContent stores a checkpoint on this node, which may be in another region than the job's holders. Its
-// submitter may have the only copy of a retry's first checkpoint.
+// submitter may be the sole holder of a retry's first checkpoint.
 func (s *Service) fetchContent(ctx context.Context, job protocol.CID, m *protocol.Manifest, root protocol.CID) error {
 	holders := append(s.witnesses(job, m.Region, m.Copies), m.Submitter)
 	return s.cfg.Replicas.FetchDAG(ctx, root, holders...)

@@ -72,7 +72,7 @@ const (
 	// A peer that may be unable to dial this node is dialed every farRetryDelay, until it has been
 	// absent for farAbsenceDivisor times as long.
 	farAbsenceDivisor = 200
-	// A peer that has been absent for departedAfter has probably gone for good. It is dialed every departedRetryDelay.
+	// A peer that has been absent for departedAfter has probably left permanently. It is dialed every departedRetryDelay.
 	departedAfter      = 7 * 24 * time.Hour
 	departedRetryDelay = time.Hour
 )
