@@ -41,7 +41,10 @@ func (c *Chain) Anchor() (_ Anchor, ok bool) {
 }
 
 func (c *Chain) isShortened() bool {
-	return c != nil && len(c.Links) > 1 && len(c.Links[0].Body) == sha256.Size && len(c.Links[0].Sig) == 0
+	if c == nil || len(c.Links) < 2 {
+		return false
+	}
+	return len(c.Links[0].Body) == sha256.Size && len(c.Links[0].Sig) == 0
 }
 
 // signedLinks returns the links without the anchor.

@@ -33,7 +33,8 @@ func (t *Table) CheckNames(template, whole string) (warnings []string, err error
 	}
 	for _, match := range braced.FindAllStringSubmatch(numbered, -1) {
 		name := match[2]
-		if match[1] != "" || match[0] == whole || replacement.MatchString(match[0]) || slices.Contains(awkActions, name) {
+		isReplaced := match[0] == whole || replacement.MatchString(match[0])
+		if match[1] != "" || isReplaced || slices.Contains(awkActions, name) {
 			continue
 		}
 		if err := t.checkName(name, template, numberedColumn.MatchString(numbered)); err != nil {

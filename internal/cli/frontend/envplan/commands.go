@@ -41,7 +41,8 @@ func (s *script) command(words []string) {
 		s.uv(args)
 	case "poetry", "pdm", "pixi":
 		s.needsCommands = true
-		if program != "pixi" && len(args) > 0 && (args[0] == "install" || args[0] == "sync") {
+		installs := len(args) > 0 && (args[0] == "install" || args[0] == "sync")
+		if installs && program != "pixi" {
 			s.noteSelection(program, args[1:])
 		}
 		if target := projectEnvironment(s.current); target != "" && len(args) > 0 && args[0] == "run" {

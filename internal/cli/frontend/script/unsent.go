@@ -83,7 +83,8 @@ func (j *finder) findNeeds(mentions []shelltext.Mention) (needs []need) {
 		meansWorker := isRooted(m.Path) && !j.samePaths && isDeliberate
 		var n need
 		switch {
-		case meansWorker || produced[m.Path] || j.mayBeInImage(m) || j.isMounted(m.Path):
+		case meansWorker || produced[m.Path]:
+		case j.mayBeInImage(m) || j.isMounted(m.Path):
 		case m.Use == shelltext.Reads:
 			n = j.missingInput(m.Path)
 		default:

@@ -17,7 +17,8 @@ const (
 // noteAbandoned records the programs that a successful command has left running, as with &. A daemon, which has left
 // the command's session, is meant to outlive its caller, and has no results.
 func (c *process) noteAbandoned(state *os.ProcessState) {
-	if state == nil || !state.Success() || c.terminal || c.t.Single != nil || c.t.Stopped() {
+	succeeded := state != nil && state.Success() && !c.t.Stopped()
+	if !succeeded || c.terminal || c.t.Single != nil {
 		return
 	}
 	running := backgroundPrograms(c.cmd.Process.Pid)

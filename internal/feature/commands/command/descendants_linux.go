@@ -78,7 +78,8 @@ func backgroundPrograms(group int) (names []string) {
 	self, _ := proc.Read(os.Getpid()) // without /proc, there are no descendants either
 	for _, p := range descendants() {
 		isHelper := p.Name == self.Name && !inGroup(p, group)
-		if (p.Session == self.Session || p.Session == group) && !p.Zombie && !isHelper {
+		isAttached := p.Session == self.Session || p.Session == group
+		if isAttached && !p.Zombie && !isHelper {
 			names = append(names, p.Name)
 		}
 	}

@@ -30,7 +30,10 @@ func withOwnLocales(env []string, own func() []string) (_, warnings []string) {
 	for i, pair := range env {
 		name, locale, _ := strings.Cut(pair, "=")
 		isBuiltIn := slices.Contains([]string{"", "c", "posix", "c.utf8"}, normalizeLocale(locale))
-		if !shellcmd.IsLocaleVar(name) || isBuiltIn || own() == nil || slices.Contains(own(), normalizeLocale(locale)) {
+		if !shellcmd.IsLocaleVar(name) || isBuiltIn {
+			continue
+		}
+		if own() == nil || slices.Contains(own(), normalizeLocale(locale)) {
 			continue
 		}
 		substitute := "C"
