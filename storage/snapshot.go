@@ -1,11 +1,11 @@
 package storage
 
 import (
-	"slices"
 	"context"
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"github.com/meshnode/meshnode/protocol"
 )
