@@ -49,7 +49,7 @@ func openTarget(s Source, dir string) (*target, error) {
 	}
 	// A missing parent often means that a disk is not mounted.
 	if err := os.Mkdir(dir, 0o700); err != nil && !errors.Is(err, fs.ErrExist) {
-		return nil, fmt.Errorf("creating the backup: %w", err)
+		return nil, fmt.Errorf("%w: creating the backup: %w", api.ErrInput, err)
 	}
 	lock, err := lockDir(dir)
 	if err != nil {
