@@ -81,6 +81,7 @@ func TestChangesAfterTheListing(t *testing.T) {
 	}{
 		"an edit":               {change: func() error { return write("data") }, sent: "data"},
 		"a replaced script":     {change: func() error { return errors.Join(write("new"), os.Rename("new", "job.sh")) }, sent: "job.sh"},
+		"a replaced file":       {change: func() error { return errors.Join(write("new"), os.Rename("new", "data")) }, sent: "data"},
 		"an unchecked file":     {change: func() error { return write(".env") }, notSent: ".env"},
 		"a removal":             {change: func() error { return os.Remove("data") }, refusal: "data: no such file"},
 		"a directory instead":   {change: func() error { return errors.Join(os.Remove("data"), os.Mkdir("data", 0o700)) }, refusal: "no longer"},
@@ -97,7 +98,7 @@ func TestChangesAfterTheListing(t *testing.T) {
 				}
 			})
 			if (err != nil) != (c.refusal != "") || err != nil && !strings.Contains(err.Error(), c.refusal) {
-				t.Fatalf("got %v, want %q", err, c.refusal)
+				t.Fatalf("got %v, want %q; sent %q", err, c.refusal, files)
 			}
 			if c.sent != "" && files[c.sent] != "#!new" || files[c.notSent] != "" {
 				t.Errorf("sent %q", files)

@@ -199,7 +199,7 @@ func (l *listing) addChildren(name string, e entry, below string) error {
 		case c.Type == fs.ModeSymlink && !l.followLink(name+"/"+c.Name, &child, below):
 		case child.link == "" && !c.IsDir() && !c.Info.Mode().IsRegular(): // a device, a pipe or a socket
 			l.skipped(local, c.Type)
-		case os.SameFile(c.Info, l.bundle) || c.Name == project.BackupDir: // copying the bundle into itself would never end
+		case l.isBundle(child) || c.Name == project.BackupDir: // copying the bundle into itself would never end
 		case l.project.withholds(child):
 		default:
 			if err := l.addChild(name+"/"+c.Name, child, path.Join(below, c.Name), e.implied); err != nil {
@@ -208,4 +208,14 @@ func (l *listing) addChildren(name string, e entry, below string) error {
 		}
 	}
 	return nil
+}
+
+// isBundle reports whether an entry is the bundle's own file. The listed information is not enough, because the bundle
+// may have taken the inode of a file that was replaced or removed after the listing.
+func (l *listing) isBundle(e entry) bool {
+	if !os.SameFile(e.info, l.bundle) {
+		return false
+	}
+	now, err := os.Stat(e.local)
+	return err == nil && os.SameFile(now, l.bundle)
 }
