@@ -20,8 +20,9 @@ type StoreUsage struct {
 	// Held is content that has no pin here, and is kept for a time for another region or a drained node.
 	Held   int64 `cbor:"2,keyasint" json:"held_bytes"`
 	Jobs   int64 `cbor:"3,keyasint" json:"job_bytes"`
-	Writes int64 `cbor:"4,keyasint" json:"write_bytes"` // in progress, and what programs have lent or have open
-	Caches int64 `cbor:"5,keyasint" json:"cache_bytes"` // including garbage
+	Writes int64 `cbor:"4,keyasint" json:"write_bytes"`            // in progress, and what programs have lent or have open
+	Trash  int64 `cbor:"11,keyasint,omitempty" json:"trash_bytes"` // removed and overwritten files
+	Caches int64 `cbor:"5,keyasint" json:"cache_bytes"`            // including garbage
 
 	Free int64 `cbor:"6,keyasint" json:"free_bytes"`
 	// Reserve is the part of Free that background copies and caches do not take.
@@ -42,11 +43,11 @@ type JobBytes struct {
 }
 
 // Used returns the bytes of all owners.
-func (u *StoreUsage) Used() int64 { return u.Files + u.Held + u.Jobs + u.Writes + u.Caches }
+func (u *StoreUsage) Used() int64 { return u.Files + u.Held + u.Jobs + u.Writes + u.Trash + u.Caches }
 
 // Bounded reports whether an honest node could have sent the usage.
 func (u *StoreUsage) Bounded() bool {
-	sizes := []int64{u.Files, u.Held, u.Jobs, u.Writes, u.Caches, u.Free, u.Reserve, u.Envs, u.StoredEnvs}
+	sizes := []int64{u.Files, u.Held, u.Jobs, u.Writes, u.Trash, u.Caches, u.Free, u.Reserve, u.Envs, u.StoredEnvs}
 	for _, j := range u.LargestJobs {
 		sizes = append(sizes, j.Bytes)
 	}

@@ -113,7 +113,7 @@ func TestLaterBackupCopiesOnlyWhatIsNew(t *testing.T) {
 	must(t, earlier.Close())
 
 	for i := range 3 {
-		must(t, n.Tree().Remove(t.Context(), fmt.Sprint("/", i), false))
+		must(t, n.Tree().RemovePermanently(t.Context(), fmt.Sprint("/", i), false))
 	}
 	_, err = n.Collect(t.Context(), CollectOptions{All: true})
 	must(t, err)

@@ -9,6 +9,7 @@ import (
 	"github.com/meshnode/meshnode/internal/core/net/mesh"
 	"github.com/meshnode/meshnode/internal/feature/commands"
 	"github.com/meshnode/meshnode/internal/feature/commands/released"
+	"github.com/meshnode/meshnode/internal/feature/restart"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -73,6 +74,8 @@ type Config struct {
 	// Mounts, if set, returns the server for the mounts of commands. It is for the module's own program, so
 	// that others do not link FUSE. Any node can submit jobs with mounts.
 	Mounts func(*Node, *slog.Logger) commands.Mounter
+	// Restart lets scripts outlast the node's process. It is for the module's own program, which can execute itself again.
+	Restart restart.Link
 	// Faults connects the node to a simulated network and injects failures.
 	//
 	// Deprecated: Use package testnet, which sets it.
@@ -98,7 +101,7 @@ func (c Config) core() core.Config {
 		MDNS: c.MDNS, NoNAT: c.NoNAT, NoRelay: c.NoRelay, Portable: c.Portable,
 		Slots: c.Slots, Memory: c.Memory, Labels: c.Labels, Funcs: c.Funcs, GPUs: c.GPUs, Resources: c.Resources,
 		Quota: c.Quota, SpreadAbove: c.SpreadAbove,
-		NoCrashOutput: c.NoCrashOutput, Logger: c.Logger, Faults: c.faults(), Testing: c.Testing,
+		Boot: restart.Boot(c.Restart), NoCrashOutput: c.NoCrashOutput, Logger: c.Logger, Faults: c.faults(), Testing: c.Testing,
 	}.WithDefaults()
 }
 

@@ -43,7 +43,7 @@ func (fs *featureSet) newCommands() *commands.Host {
 	return commands.New(commands.Config{
 		Children:  launch.New(launch.Config{Run: run, Dir: cfg.Path(core.TasksDir), Memory: resource.NewBudget(cfg.Memory), Usage: c.Usage}),
 		Residents: pool, Tenants: fs.tenants, Inputs: c.Inputs, Disk: fs.cfg.TaskDisk,
-		Scripts:  &scriptrun.Runner{Scratch: c.Runner.Scratch(), Checkpoints: c.Checkpoints},
+		Scripts:  &scriptrun.Runner{Scratch: c.Runner.Scratch(), Checkpoints: c.Checkpoints, Blocks: c.Store},
 		Node:     commands.NodeInfo{Dir: cfg.Dir, Name: c.Cluster.Name(), Memory: cfg.Memory},
 		Returned: c.Batch.Returned, Link: c.Content.LinkFile,
 	})

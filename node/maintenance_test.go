@@ -52,7 +52,7 @@ func TestSpaceIsFreedAfterDrain(t *testing.T) {
 		}
 	}
 	must(t, drained.Undrain(ctx))
-	must(t, tree.Remove(ctx, "/data", true))
+	must(t, tree.RemovePermanently(ctx, "/data", true))
 	for i, n := range nodes {
 		// A replica may get a tombstone a moment after Remove returns. The limit is well below the time
 		// for which a former replica retains its pins.

@@ -30,7 +30,7 @@ func TestCheckRepairsReleasedDamage(t *testing.T) {
 		len(tree.Missing) != 1 || tree.Missing[0].Path != "/collected.txt" {
 		t.Errorf("the check reports %+v", tree)
 	}
-	must(t, n.Tree().Remove(t.Context(), "/collected.txt", false))
+	must(t, n.Tree().RemovePermanently(t.Context(), "/collected.txt", false))
 	collect()
 
 	got := map[string]string{}

@@ -14,6 +14,7 @@ import (
 	"github.com/meshnode/meshnode/internal/feature/doctor/events"
 	"github.com/meshnode/meshnode/internal/feature/doctor/idle"
 	"github.com/meshnode/meshnode/internal/feature/environments/envcache"
+	"github.com/meshnode/meshnode/internal/feature/restart"
 	"github.com/meshnode/meshnode/internal/feature/sandbox"
 	"github.com/meshnode/meshnode/internal/feature/sandbox/tenant"
 	"github.com/meshnode/meshnode/internal/feature/services/watch"
@@ -107,6 +108,7 @@ func (fs *featureSet) addFeatures() error {
 	fs.actors = &actors.Monitor{Keys: c.Entries, Registers: c.Registers}
 	fs.ipfs = &ipfs.Bridge{Store: c.Store, Replicas: c.Replicas, Content: c.Content, Logger: c.Config.Logger}
 	c.Add(core.Feature{Close: fs.stopChildren})
+	restart.Attach(fs.cfg.Restart, c, fs.commands)
 	if c.Config.Faults.Lite {
 		return nil
 	}

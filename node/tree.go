@@ -72,7 +72,7 @@ func (t *Tree) SetAttributes(ctx context.Context, name string, mode *fs.FileMode
 	return t.n.core.Files.SetAttributes(ctx, name, mode, modTime)
 }
 
-// Remove removes a file, a link or an empty directory. With all, it also removes a directory's contents.
+// Remove moves a file, a link or an empty directory to the trash. With all, it includes a directory's contents.
 // It fails with fs.ErrNotExist and ErrNotEmpty.
 func (t *Tree) Remove(ctx context.Context, name string, all bool) error {
 	return t.n.core.Files.Remove(ctx, name, all)

@@ -54,7 +54,7 @@ func (t *Tree) NameResult(ctx context.Context, job protocol.CID, name string, pa
 		})
 	}
 	if err = group.Wait(); err != nil { // some parts must not pass for the whole result
-		_ = t.Remove(context.WithoutCancel(ctx), clean, true)
+		_ = t.RemovePermanently(context.WithoutCancel(ctx), clean, true)
 	}
 	return provisional, err
 }

@@ -35,6 +35,7 @@ const (
 	FeatureJobKeys   // Secrets.Follows
 	FeatureAllLabels // HeldAnswer.AllLabels
 	FeatureCalls     // also ManifestDelayed
+	FeatureRestarts  // it keeps the claims of a node that has announced its restart
 )
 
 // features gives each feature its level. The releases of levelLabeled state no level, so each of their features
@@ -67,6 +68,7 @@ var features = [...]struct {
 	FeatureJobKeys:   {level: 2},
 	FeatureAllLabels: {level: 2},
 	FeatureCalls:     {level: LevelCalls},
+	FeatureRestarts:  {level: 2},
 }
 
 // Label returns the label that a job requires in order to run only on nodes with the feature. It is empty if

@@ -48,7 +48,10 @@ func (Answerer) embedsAnswerer() {}
 func (a *Answerer) header() *Answerer { return a }
 
 // By returns the header of a response.
-func By[A Answer](a *A) *Answerer { return any(a).(interface{ header() *Answerer }).header() }
+func By[A Answer](a *A) *Answerer { return HeaderOf(a) }
+
+// HeaderOf is like By. The response must be a pointer to an Answer.
+func HeaderOf(a any) *Answerer { return a.(interface{ header() *Answerer }).header() }
 
 // PlainAnswer is a response that reports only success or failure.
 type PlainAnswer struct{ Answerer }
@@ -57,7 +60,53 @@ type PlainAnswer struct{ Answerer }
 func (PlainAnswer) Bounded() bool { return true }
 
 // EncodeQuestion encodes q together with the RPC's number.
-func (c Call[Q, A]) EncodeQuestion(q *Q) []byte { return Encode(map[int]*Q{c.Number: q}) }
+func (c Call[Q, A]) EncodeQuestion(q *Q) []byte { return EncodeCall(c.Number, q) }
+
+// DecodeQuestion decodes a request and checks its bounds. It does not verify signatures inside the
+// request.
+func (c Call[Q, A]) DecodeQuestion(b []byte) (*Q, error) {
+	q := new(Q)
+	if err := DecodeQuestionInto(c.Name, b, q); err != nil {
+		return nil, err
+	}
+	return q, nil
+}
+
+// DecodeAnswer decodes a response and checks its bounds.
+func (c Call[Q, A]) DecodeAnswer(b []byte) (*A, error) {
+	a := new(A)
+	if err := DecodeAnswerInto(c.Name, b, a); err != nil {
+		return nil, err
+	}
+	return a, nil
+}
+
+// The functions below have no type parameters, so that a program need not have a copy of them for every RPC.
+
+// EncodeCall is like [Call.EncodeQuestion].
+func EncodeCall(number int, q any) []byte { return Encode(map[int]any{number: q}) }
+
+// DecodeQuestionInto is like [Call.DecodeQuestion]. The request must be a pointer to a Question.
+func DecodeQuestionInto(name string, b []byte, q any) error {
+	if err := DecodeMessageInto(b, q); err != nil {
+		return err
+	}
+	if b[0]>>5 == cborSimple || !q.(Question).Bounded() {
+		return fmt.Errorf("decoding a %s request: %w", name, ErrBounds)
+	}
+	return nil
+}
+
+// DecodeAnswerInto is like [Call.DecodeAnswer]. The response must be a pointer to an Answer.
+func DecodeAnswerInto(name string, b []byte, a any) error {
+	if err := DecodeMessageInto(b, a); err != nil {
+		return err
+	}
+	if len(HeaderOf(a).Error) > MaxText || !a.(Answer).Bounded() {
+		return fmt.Errorf("decoding a %s response: %w", name, ErrBounds)
+	}
+	return nil
+}
 
 // DecodeCall returns the RPC number of a request and its encoded body, for that RPC's
 // DecodeQuestion.
@@ -76,28 +125,3 @@ func DecodeCall(b []byte) (number int, question []byte, err error) {
 
 // cborSimple is CBOR's major type for null and other simple values.
 const cborSimple = 7
-
-// DecodeQuestion decodes a request and checks its bounds. It does not verify signatures inside the
-// request.
-func (c Call[Q, A]) DecodeQuestion(b []byte) (*Q, error) {
-	q := new(Q)
-	if err := DecodeMessageInto(b, q); err != nil {
-		return nil, err
-	}
-	if b[0]>>5 == cborSimple || !(*q).Bounded() {
-		return nil, fmt.Errorf("decoding a %s request: %w", c.Name, ErrBounds)
-	}
-	return q, nil
-}
-
-// DecodeAnswer decodes a response and checks its bounds.
-func (c Call[Q, A]) DecodeAnswer(b []byte) (*A, error) {
-	a := new(A)
-	if err := DecodeMessageInto(b, a); err != nil {
-		return nil, err
-	}
-	if len(By(a).Error) > MaxText || !(*a).Bounded() {
-		return nil, fmt.Errorf("decoding a %s response: %w", c.Name, ErrBounds)
-	}
-	return a, nil
-}

@@ -54,6 +54,10 @@ type (
 	Caller = worker.Caller
 	// Health derives the state of a replica from the results of its checks.
 	Health = worker.Health
+	// Restarts passes the tasks of a worker from one process of its node to the next.
+	Restarts = worker.Restarts
+	// Started describes a running task.
+	Started = worker.Started
 	// Worker decides which tasks run on this node, and when.
 	Worker = worker.Worker
 )

@@ -24,7 +24,8 @@ func (t *claimTracker) heartbeat(now time.Time, from peer.ID, boot uint64, held 
 		t.claimedBy(now, from, boot, k, i < running)
 	}
 	return t.free(now, from, func(k protocol.Key, c claim) bool {
-		return !holds[k] && (restarted || now.Sub(c.awarded) > t.plan.traits.Timeouts.Award)
+		isOverdue := restarted || now.Sub(c.awarded) > t.plan.traits.Timeouts.Award
+		return !holds[k] && isOverdue && !t.awaitsAdoption(c)
 	}, "its node no longer holds it")
 }
 
@@ -133,6 +134,7 @@ func (t *claimTracker) stolen(now time.Time, thief peer.ID, m *protocol.Stolen) 
 
 // expire drops the expired claims.
 func (t *claimTracker) expire(now time.Time) []Effect {
+	t.renewAwaited(now)
 	if !t.primary.anyExpired(now) && !t.backup.anyExpired(now) {
 		t.promote()
 		return nil
@@ -152,10 +154,13 @@ func (t *claimTracker) nodesChanged(now time.Time, nodes []Node, change viewChan
 		}
 	}
 	t.silent = t.silentHolders(nodes, change.alive)
-	offline := func(_ protocol.Key, c claim) bool { return !change.alive[c.by] && !t.silent[c.by] }
+	offline := func(_ protocol.Key, c claim) bool {
+		return !change.alive[c.by] && !t.silent[c.by] && !t.awaitsAdoption(c)
+	}
 	restarted := func(_ protocol.Key, c claim) bool {
 		boot, mayHave := boots[c.by]
-		return mayHave && c.boot != boot && now.Sub(c.awarded) > awardGrace/2
+		isOld := c.boot != boot && now.Sub(c.awarded) > awardGrace/2
+		return mayHave && isOld && !t.awaitsAdoption(c)
 	}
 	out := t.free(now, anyNode, offline, "its node is offline")
 	return append(out, t.free(now, anyNode, restarted, "its node restarted")...)

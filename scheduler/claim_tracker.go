@@ -17,18 +17,19 @@ import (
 // Invariants:
 //   - A task has at most one primary and one backup claim. Further runs are not tracked.
 //   - A backup claim whose primary is gone becomes the primary, at the latest in the next expire.
-//   - Only a script's holder keeps its claims while it is offline; see silentHolders.
+//   - Only a script's holder keeps its claims while it is offline; see silentHolders and awaitsAdoption.
 type claimTracker struct {
 	plan     *Plan
 	history  *history
 	backoffs *nodeBackoffs
 
-	primary *claimIndex
-	backup  *claimIndex
-	boots   map[peer.ID]uint64 // the boot ID in each node's last heartbeat
-	runs    map[peer.ID]int    // the running tasks in each node's last heartbeat
-	silent  map[peer.ID]bool   // offline nodes that keep their claims
-	losers  []peer.ID          // the nodes whose claims release has dropped
+	primary  *claimIndex
+	backup   *claimIndex
+	boots    map[peer.ID]uint64 // the boot ID in each node's last heartbeat
+	runs     map[peer.ID]int    // the running tasks in each node's last heartbeat
+	silent   map[peer.ID]bool   // offline nodes that keep their claims
+	restarts map[peer.ID]Restart
+	losers   []peer.ID // the nodes whose claims release has dropped
 	// doubted means that a script's claim has expired since a node last joined. This coordinator may have
 	// been the one that was cut off.
 	doubted bool

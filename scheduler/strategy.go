@@ -8,6 +8,7 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/meshnode/meshnode/internal/base/sorting"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/scheduler/internal/lists"
 	"github.com/meshnode/meshnode/scheduler/internal/member"
@@ -66,7 +67,7 @@ func (sel *selector) candidates(now time.Time, k protocol.Key, capable []Node) [
 	case protocol.AtRandom:
 		sel.rng.Shuffle(len(open), func(i, j int) { open[i], open[j] = open[j], open[i] })
 	case protocol.ByResource:
-		slices.SortStableFunc(open, func(a, b Node) int {
+		sorting.StableBy(open, func(a, b Node) int {
 			return cmp.Compare(b.Has.Cores-max(b.Load, held[b.ID]), a.Has.Cores-max(a.Load, held[a.ID]))
 		})
 	case protocol.ByLocality:
@@ -84,7 +85,7 @@ func (sel *selector) stationaryFirst(nodes []Node, held map[peer.ID]int) []Node 
 		return nodes
 	}
 	withRoom := slices.DeleteFunc(slices.Clone(nodes), func(n Node) bool { return max(n.Load, held[n.ID]) >= n.Slots })
-	slices.SortStableFunc(nodes, func(a, b Node) int {
+	sorting.StableBy(nodes, func(a, b Node) int {
 		return lists.TrueFirst(!sel.plan.prefersStationary(a, withRoom), !sel.plan.prefersStationary(b, withRoom))
 	})
 	return nodes
@@ -152,7 +153,7 @@ func (sel *selector) sortByLoad(nodes []Node, claimed map[peer.ID]int) {
 		}
 		score[n.ID] = load + sel.rng.Float64()/2
 	}
-	slices.SortStableFunc(nodes, func(a, b Node) int { return cmp.Compare(score[a.ID], score[b.ID]) })
+	sorting.StableBy(nodes, func(a, b Node) int { return cmp.Compare(score[a.ID], score[b.ID]) })
 }
 
 // room returns how many more tasks of a stage a node is expected to take. It returns 0 until half

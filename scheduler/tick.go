@@ -14,6 +14,7 @@ func (s *Steward) Tick(now time.Time) []Effect {
 	defer s.noteRest(now)
 	s.noteDormancy(now)
 	out := append(s.followHandover(now), s.updateRole(now)...)
+	s.awaitRestarts(now)
 	if facts := slices.Concat(s.absence.followCustody(now), s.voidFailures(now), s.refund(now)); len(facts) > 0 {
 		return append(out, facts...) // recording them causes another tick
 	}

@@ -228,7 +228,7 @@ func TestRemovedFileIsNoShortage(t *testing.T) {
 		ctx, tree := t.Context(), net.Node(0).Tree()
 		_, err := tree.Put(ctx, tempFile(t, uniqueLines(30, 3*mib)), "/file", node.PutOptions{Spread: true}, nil)
 		noError(t, err)
-		noError(t, tree.Remove(ctx, "/file", false))
+		noError(t, tree.RemovePermanently(ctx, "/file", false))
 		_, err = net.Node(1).Collect(ctx, node.CollectOptions{All: true})
 		noError(t, err)
 		time.Sleep(20 * time.Second)

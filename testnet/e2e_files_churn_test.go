@@ -67,7 +67,7 @@ func TestFileChurn(t *testing.T) {
 				t.Fatalf("batch %d: a job reads %d bytes of %d", b, len(text), all.Len())
 			}
 			for i := stays; i < batch; i++ {
-				if err := user.Tree().Remove(ctx, fmt.Sprintf("%s/%02d", directory, i), false); err != nil {
+				if err := user.Tree().RemovePermanently(ctx, fmt.Sprintf("%s/%02d", directory, i), false); err != nil {
 					t.Fatalf("batch %d: %v", b, err)
 				}
 			}

@@ -75,7 +75,7 @@ func TestResultStaysWhereItWasMade(t *testing.T) {
 			_, err = n.RemoveJob(ctx, job)
 			noError(t, err)
 		})
-		noError(t, n.Tree().Remove(ctx, "/in", false))
+		noError(t, n.Tree().RemovePermanently(ctx, "/in", false))
 		net.Kill(2)
 		noError(t, net.Restart(ctx, 2, testnet.KeepDisk))
 		noError(t, net.Converge(ctx))
@@ -109,7 +109,7 @@ func TestResultStaysWhereItWasMade(t *testing.T) {
 			t.Errorf("after the nodes have returned, %d MiB are stored as %+v", storedBytes(net)/mib, s)
 		}
 
-		noError(t, n.Tree().Remove(ctx, "/sorted", false))
+		noError(t, n.Tree().RemovePermanently(ctx, "/sorted", false))
 		time.Sleep(15 * time.Minute) // until the substitutes of those nodes have handed the name back
 		collectAll(t, ctx, net)
 		if left := storedBytes(net); left > mib {

@@ -154,7 +154,7 @@ func TestJobKeepsTheCopiesThatItReports(t *testing.T) {
 			noError(t, err)
 			spec := node.JobSpec{Map: function("count"), Inputs: []string{"mesh:" + name}, Policy: protocol.Policy{WaitForNode: true}}
 			job := mustSubmit(t, ctx, net.Node(0), spec)
-			noError(t, tree.Remove(ctx, name, false))
+			noError(t, tree.RemovePermanently(ctx, name, false))
 			if st, err := net.Node(2).JobStatus(ctx, job); err != nil || st.Copies != o.Copies {
 				t.Errorf("a job on %d copies reports %d: %v", o.Copies, st.Copies, err)
 			}
@@ -245,7 +245,7 @@ func TestOutputGetsTheSpaceOfRemovedFiles(t *testing.T) {
 		}
 
 		for _, path := range paths {
-			noError(t, n.Tree().Remove(ctx, path, false))
+			noError(t, n.Tree().RemovePermanently(ctx, path, false))
 		}
 		if out := outputOf(t, ctx, n, job); len(out) != 6*len(content) {
 			t.Errorf("the result has %d bytes, want %d", len(out), 6*len(content))

@@ -169,7 +169,7 @@ func TestStreamIsSpreadWhileNodesCollect(t *testing.T) {
 		t.Fatalf("the segments are %+v", s)
 	}
 	wantFile(t, ctx, net.Node(4), "/moved", content)
-	noError(t, net.Node(0).Tree().Remove(ctx, "/moved", false))
+	noError(t, net.Node(0).Tree().RemovePermanently(ctx, "/moved", false))
 	eventually(t, "the space is free", func() bool { return collectAll(t, ctx, net) == 0 })
 }
 
@@ -271,7 +271,7 @@ func TestJobKeepsItsSpreadInput(t *testing.T) {
 		_, err := net.Node(0).Tree().Put(ctx, tempFile(t, content), "/in", node.PutOptions{Copies: 2, Spread: true}, nil)
 		noError(t, err)
 		job := mustSubmit(t, ctx, net.Node(1), node.JobSpec{Map: function("slow"), Inputs: []string{"mesh:/in"}})
-		noError(t, net.Node(0).Tree().Remove(ctx, "/in", false))
+		noError(t, net.Node(0).Tree().RemovePermanently(ctx, "/in", false))
 		collectAll(t, ctx, net)
 		net.Kill(1)
 		if got, want := sumOf(outputOf(t, ctx, net.Node(2), job)), 3*bytes.Count(content, []byte("\n")); got != want {

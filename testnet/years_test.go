@@ -22,6 +22,8 @@ type age struct {
 	blocks  int64
 	entries int // including tombstones
 	sent    int // bytes in an idle hour, apart from removals
+	// byProtocol divides those bytes.
+	byProtocol map[string]int
 }
 
 // TestFiveYears replaces a machine of a small mesh every 36 days. Each time, the mesh runs a job and writes and deletes
@@ -110,20 +112,23 @@ func useMesh(t *testing.T, n *node.Node, round int) {
 // restAndMeasure lets the mesh tidy up, and returns its blocks and its traffic in the hour after that.
 func restAndMeasure(t *testing.T, net *testnet.Net) (a age) {
 	t.Helper()
-	sent := func() (bytes int) {
+	a.byProtocol = map[string]int{}
+	count := func(sign int) {
 		for _, i := range net.Alive() {
 			for name, traffic := range net.Node(i).Status().Traffic {
 				if name != protocol.RemovalProtocol {
-					bytes += int(traffic.SentBytes)
+					a.byProtocol[name] += sign * int(traffic.SentBytes)
+					a.sent += sign * int(traffic.SentBytes)
 				}
 			}
 		}
-		return bytes
 	}
 	time.Sleep(75 * time.Minute)
-	before := sent()
+	count(-1)
 	time.Sleep(time.Hour)
-	return age{sent: sent() - before, blocks: collectAll(t, t.Context(), net)}
+	count(1)
+	a.blocks = collectAll(t, t.Context(), net)
+	return a
 }
 
 func countEntries(t *testing.T, dir string) (n int) {

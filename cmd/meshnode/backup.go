@@ -1,12 +1,14 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"os"
 
 	"github.com/spf13/cobra"
 
 	"github.com/meshnode/meshnode/internal/base/quantity"
+	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/ui/progress"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/internal/server/localapi/route"
@@ -30,6 +32,10 @@ paused until meshnode resume. While it is alone, its open jobs and schedules thu
 			report := func(done, total int64) { show.Steps(fmt.Sprintf("%d/%d blocks", done, total), int(done), int(total)) }
 			done, err := route.Backup.Call(x.ctx, x.node, route.BackupDir{Path: x.args[0]}, report)
 			show.Close()
+			if errors.Is(err, route.ErrOldNode) {
+				return clierr.WithHint(errors.New("the node runs an earlier release, which cannot be backed up while it runs"),
+					"stop it, and copy its directory before you start this release there")
+			}
 			if err != nil || x.json {
 				return x.printJSON(done, err)
 			}

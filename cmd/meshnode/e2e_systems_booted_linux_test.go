@@ -41,6 +41,7 @@ func TestSystemsBooted(t *testing.T) {
 	}
 	step("limits", g.exceedLimits)
 	step("apparmor", g.fixAppArmor)
+	step("upgrade", g.keepScripts)
 	step("restarts", g.surviveRestarts)
 	step("kinds", g.limitOtherKinds)
 	step("system", g.limitSystemService)
@@ -109,6 +110,27 @@ func (g *bootedGuest) limitOtherKinds() {
 	g.must("meshnode invite | tail -n 1 | meshnode --dir second start --detach --sandbox --name second --join - --start-timeout 2m")
 	g.must("meshnode submit --wait --nodes 2 -- 'cat /proc/self/cgroup >&2'", inScriptGroup, `\.scope$`)
 	g.must("meshnode --dir second stop")
+}
+
+// keepScripts replaces the program of the service. Its script and replica stay in their groups, and start once.
+func (g *bootedGuest) keepScripts() {
+	const script = `'echo began; mkfifo finish; cat finish; cat /proc/self/cgroup; echo kept >result; exit 7'`
+	node := g.must(guestNodePID)
+	g.must("meshnode submit --name long --return result -- " + script)
+	g.must("meshnode submit --name steady --replicas 1 --port 8000 -- 'python3 -m http.server $PORT &' " + script)
+	g.await("meshnode ssh long test -p finish && meshnode ssh steady test -p finish")
+
+	g.must("sudo dpkg --install meshnode.deb; meshnode restart", "^kept 1 task of long", "^kept 1 task of steady")
+	g.must(guestNodePID, "^"+node+"$")
+	g.must("readlink /proc/"+node+"/exe; systemctl --user is-active meshnode", "^/usr/bin/meshnode$", "^active")
+
+	g.must("meshnode ssh long 'echo >finish' || true; ! meshnode job wait long; meshnode job logs long", inScriptGroup, "exit status 7")
+	g.must("meshnode job result long --files returned || true; cat returned/result", "^kept")
+	for _, job := range []string{"long", "steady"} {
+		g.must("meshnode job logs "+job+" | grep -cx began", "^1$")
+	}
+	g.must("meshnode job cancel steady")
+	g.await(`! find /sys/fs/cgroup -type d -path '*/scripts/*' | grep .`)
 }
 
 func (g *bootedGuest) surviveRestarts() {

@@ -40,7 +40,7 @@ meshnode fs get /data/logs copy`,
 		subcommands: []*cobra.Command{
 			newFSPut(a), newFSGet(a), newFSCat(a), newFSList(a), newFSTree(a), newFSStat(a),
 			newFSFind(a), newFSUsage(a), newFSMkdir(a), newFSMove(a), newFSCopy(a), newFSRemove(a),
-			newFSLink(a), newFSFree(a), newFSConflicts(a),
+			newFSTrash(a), newFSRestore(a), newFSLink(a), newFSFree(a), newFSConflicts(a),
 		},
 	})
 }
@@ -115,7 +115,7 @@ moved. A source of the form PATH/. merges the folder's contents into TARGET.`,
 					return x.tree.CopyNew(x.ctx, src, dst, true)
 				}
 				return x.tree.Rename(x.ctx, src, dst)
-			}, func(directory string) error { return x.tree.Remove(x.ctx, directory, false) })
+			}, func(directory string) error { return x.tree.RemovePermanently(x.ctx, directory, false) })
 		}),
 	})
 	cmd.Flags().BoolVarP(&force, "force", "f", false, "replace existing files")
@@ -234,12 +234,12 @@ func shortForms(a *app) []*cobra.Command {
 }
 
 func newFSRemove(a *app) *cobra.Command {
-	var force, recursive bool
+	var force, recursive, permanent bool
 	cmd := a.define(command{
 		use:   "rm PATH|CID...",
 		short: "Remove files and folders",
-		details: `Given a CID, rm unpins it, as meshnode unpin does. Garbage collection frees the space
-later (see meshnode gc).`,
+		details: `Removed files stay in the trash for seven days, unless their space is needed; see
+meshnode fs restore. Given a CID, rm unpins it, as meshnode unpin does.`,
 		example: "meshnode fs rm -r /data/old\nmeshnode fs rm '/data/logs/*.tmp'\nmeshnode fs rm bafybei...",
 		args:    atLeast(1, "paths"),
 		onNode: func(x *invocation) error {
@@ -248,7 +248,7 @@ later (see meshnode gc).`,
 				return pathcheck.Simplify(err)
 			}
 			return eachPath(x, paths, func(name string) error {
-				remove := func() error { return treeops.Remove(x.ctx, x.tree, name, recursive) }
+				remove := func() error { return treeops.Remove(x.ctx, x.tree, name, recursive, permanent) }
 				if id, err := protocol.ParseCID(name); err == nil { // paths start with /
 					remove = func() error { return route.Unpin.Call(x.ctx, x.node, route.Pinning{CID: id}) }
 				}
@@ -262,5 +262,6 @@ later (see meshnode gc).`,
 	})
 	cmd.Flags().BoolVarP(&force, "force", "f", false, "ignore paths that do not exist")
 	cmd.Flags().BoolVarP(&recursive, "recursive", "r", false, "remove folders and their contents")
+	cmd.Flags().BoolVar(&permanent, "permanent", false, "skip the trash, so that the next garbage collection frees the space")
 	return cmd
 }

@@ -35,6 +35,7 @@ type diskUsage struct {
 	Held    *int64 `json:"held_bytes,omitempty"`
 	Jobs    *int64 `json:"job_bytes,omitempty"`
 	Writes  *int64 `json:"write_bytes,omitempty"`
+	Trash   *int64 `json:"trash_bytes,omitempty"`
 	Garbage *int64 `json:"unkept_bytes,omitempty"`
 	Reserve *int64 `json:"reserve_bytes,omitempty"`
 	// Envs is the size of the cache of images and Python packages, which is outside the store.
@@ -53,8 +54,8 @@ func newFSFree(a *app) *cobra.Command {
 		use:   "df",
 		short: "Show what takes the space on each node, and how to free it",
 		details: `For each live node of this region, df divides what it STORES among FILES and pins, copies
-that are HELD for other regions or drained nodes, JOBS, WRITES in progress, and CACHES and
-garbage. The RESERVE is the part of FREE that only tasks and your own writes may take.
+that are HELD for other regions or drained nodes, JOBS, WRITES in progress, the TRASH, and
+CACHES and garbage. The RESERVE is the part of FREE that only tasks and your writes may take.
 Below the table, it names the largest jobs and the commands that free each kind.
 If files are spread, it counts each node's segments, and says how safe those files are.`,
 		example: "meshnode fs df",
@@ -109,6 +110,7 @@ func fetchDiskUsage(x *invocation, spread api.Segments) ([]diskUsage, error) {
 			r.Free, r.Reserve = u.Free, &u.Reserve
 			r.Files, r.Held, r.Writes, r.Garbage = &u.Files, &u.Held, &u.Writes, &u.Caches
 			r.Jobs, r.LargestJobs = &u.Jobs, u.LargestJobs
+			r.Trash = &u.Trash
 			r.Envs, r.StoredEnvs = u.Envs, u.StoredEnvs
 		case p.Self:
 			unkept, err := route.Collect.Call(x.ctx, x.node, route.CollectOptions{All: true, DryRun: true}, nil)
@@ -139,6 +141,7 @@ var roomColumns = []roomColumn{
 	{"JOBS", func(r *diskUsage) *int64 { return r.Jobs }, "meshnode job rm JOB, after meshnode job cancel JOB if it has not ended"},
 	{"WRITES", func(r *diskUsage) *int64 { return r.Writes }, "stop the program that writes or has them open, and run meshnode gc --all " +
 		"on their node; what a killed one had open stays for five minutes"},
+	{"TRASH", func(r *diskUsage) *int64 { return r.Trash }, "meshnode fs trash --empty; it also gives way to any write"},
 	{"CACHES", func(r *diskUsage) *int64 { return r.Garbage }, "meshnode gc --all on their node; they also give way to anything else"},
 	{"RESERVE", func(r *diskUsage) *int64 { return r.Reserve }, ""},
 }

@@ -49,7 +49,8 @@ func newRoot(a *app) *cobra.Command {
 			root.AddCommand(cmd)
 		}
 	}
-	section("Set up a mesh", newStart(a), newStop(a), newService(a), newInvite(a), newMember(a), newPeer(a), newPause(a), newResume(a), newDrain(a))
+	section("Set up a mesh", newStart(a), newStop(a), newRestart(a), newService(a),
+		newInvite(a), newMember(a), newPeer(a), newPause(a), newResume(a), newDrain(a))
 	section("Run jobs", newJob(a), newSubmit(a), newEach(a), newRun(a),
 		newSort(a), newJoin(a), newSQL(a), newStreaming(a))
 	section("Work inside a job", newShell(a), newSSH(a), newForward(a), newSSHConfig(a))

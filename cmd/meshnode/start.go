@@ -23,6 +23,7 @@ import (
 	"github.com/meshnode/meshnode/internal/cli/node/provision"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/internal/compat/ipfs/gateway"
+	"github.com/meshnode/meshnode/internal/core/task/handover"
 	"github.com/meshnode/meshnode/internal/feature/doctor/idle"
 	"github.com/meshnode/meshnode/internal/feature/tree/taskmount"
 	"github.com/meshnode/meshnode/node"
@@ -34,6 +35,7 @@ type startOptions struct {
 	daemon.Options
 	joinFile     string // file that contains the token
 	detach       bool
+	checkOnly    bool
 	startTimeout time.Duration
 	sandbox      sandboxOptions
 }
@@ -63,33 +65,48 @@ meshnode start --label zone=attic --task-memory 24GiB --resource license=2
 meshnode --dir /tmp/b start --join TOKEN`,
 		flagGroups: nodeGroups("detach"),
 		check:      o.check,
-		run: func(x *invocation) error {
-			o.Ready = daemon.ReadyPipe()
-			err := o.readSettings(x)
-			if err == nil {
-				err = o.readToken(x)
-			}
-			ctx, end := untilHangup(x.ctx)
-			defer end()
-			if err == nil && o.detach {
-				given, err := givenFlags(x.cmd)
-				if err != nil {
-					return err
-				}
-				return o.startDetached(ctx, x.Home, given, os.Stdout) // the node records its own exit
-			}
-			if err == nil {
-				o.Unadmitted = provision.Reporter(x.out)
-				err = daemon.Run(ctx, x.Home, &o.Options, x.out)
-			}
-			daemon.RecordExit(x.Home, err)
-			return err
-		},
+		run:        o.run,
 	})
 	o.addFlags(cmd)
 	cmd.Flags().BoolVar(&o.detach, "detach", false, "run in the background, and return when the node is ready")
 	config.MarkCommandLineOnly(cmd.Flags(), "detach") // a service manager needs the node in the foreground
+	cmd.Flags().BoolVar(&o.checkOnly, daemon.CheckFlag, false, "")
+	config.MarkCommandLineOnly(cmd.Flags(), daemon.CheckFlag)
+	_ = cmd.Flags().MarkHidden(daemon.CheckFlag) // fails only for an unknown flag
 	return cmd
+}
+
+func (o *startOptions) run(x *invocation) (err error) {
+	if o.checkOnly {
+		if err := o.readSettings(x); err != nil {
+			return err
+		}
+		return x.println(strconv.Itoa(handover.Format))
+	}
+
+	o.Ready = daemon.ReadyPipe()
+	if o.Inherited, err = daemon.Inherit(); err == nil {
+		err = o.readSettings(x)
+	}
+	if err == nil {
+		err = o.readToken(x)
+	}
+	var given config.Arguments
+	if err == nil {
+		given, err = givenFlags(x.cmd)
+	}
+	ctx, end := untilHangup(x.ctx)
+	defer end()
+	if err == nil && o.detach {
+		return o.startDetached(ctx, x.Home, given, os.Stdout) // the node records its own exit
+	}
+	if err == nil {
+		o.Args = append([]string{"start"}, given.Without("join", "join-file").Strings()...)
+		o.Unadmitted = provision.Reporter(x.out)
+		err = daemon.Run(ctx, x.Home, &o.Options, x.out)
+	}
+	daemon.RecordExit(x.Home, err)
+	return err
 }
 
 // addFlags adds the flags of start to cmd. A flag that takes a path must be marked as such, so that a

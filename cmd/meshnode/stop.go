@@ -17,10 +17,10 @@ func newStop(a *app) *cobra.Command {
 		short: "Stop this node",
 		details: `As after Ctrl-C, the node hands back its tasks and briefly copies the data that no other
 node has. Scripts get no more of their --grace than the node's --stop-timeout, and the
-command names those that were killed. It returns when the node's process has exited, and
+command names the tasks that it ends. It returns when the node's process has exited, and
 fails if no node is running.
 
-To move all data away first, use meshnode drain.`,
+To move all data away first, use meshnode drain. To upgrade, use meshnode restart.`,
 		example: "meshnode stop\nmeshnode --dir /tmp/b stop",
 		run: func(x *invocation) error {
 			p, err := daemon.Stop(x.ctx, x.Home)

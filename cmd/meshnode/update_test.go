@@ -148,7 +148,7 @@ func updateWithLargeFiles(t *testing.T, release string) {
 			t.Fatalf("with %d nodes updated, put --spread has status %d: %s", i+1, status, errout)
 		}
 		if spread {
-			nodes[0].must("rm", "/whole") // it has the same blocks, and would protect them
+			nodes[0].must("rm", "--permanent", "/whole") // it has the same blocks, and would protect them
 			check("/spread")
 		}
 	}

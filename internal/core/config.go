@@ -41,6 +41,9 @@ type Config struct {
 	Busy      string
 	WatchBusy func(ctx context.Context, report func(busy string))
 
+	// Boot is the boot ID that an earlier process has announced for this one, or 0.
+	Boot uint64
+
 	NoCrashOutput bool
 	Logger        *slog.Logger
 	Faults        Faults

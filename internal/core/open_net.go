@@ -1,6 +1,7 @@
 package core
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -19,7 +20,7 @@ import (
 )
 
 func (n *Node) openNetwork() (err error) {
-	c, faults, boot := n.Config, n.Config.Faults, rand.Uint64()|1
+	c, faults, boot := n.Config, n.Config.Faults, cmp.Or(n.Config.Boot, rand.Uint64()|1)
 	n.Clock.Skew = faults.Skew
 	n.Mesh, err = mesh.New(mesh.Config{
 		Dir: c.Path(MeshDir), Name: c.Name, Version: c.Version, Listen: c.Listen, Announce: c.Announce, Join: c.Join, Region: c.Region,

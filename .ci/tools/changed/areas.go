@@ -46,7 +46,7 @@ var areas = []area{
 	{commands: "run*.go", e2e: "e2e_attached* e2e_jobfile* e2e_run*"},
 	{commands: "secret.go", e2e: "e2e_secret*"},
 	{commands: "sql.go", python: "test_sql.py"},
-	{commands: "start*.go stop.go temporary.go", e2e: "e2e_detach* e2e_stop* e2e_temporary* join_* settings_*"},
+	{commands: "start*.go restart.go stop.go temporary.go", e2e: "e2e_detach* e2e_restart* e2e_stop* e2e_temporary* join_* settings_*"},
 	{commands: "streaming.go", files: "examples/streaming", e2e: "e2e_streaming*"},
 	{commands: "submit*.go", dir: "internal", files: "cli/jobs/batch cli/frontend/pipeline",
 		e2e: "e2e_sbatch* e2e_schedule* e2e_submit* e2e_workspace*"},

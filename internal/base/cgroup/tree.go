@@ -66,12 +66,23 @@ func checkDelegation(dir string) error {
 	return nil
 }
 
+// isNodeGroup reports whether an earlier program of this process has moved it to dir. Any other process that inherits
+// DelegatedVar and that group is the node's child.
+func isNodeGroup(dir string) bool {
+	_, err := os.Stat(filepath.Join(filepath.Dir(dir), scriptsGroup))
+	members := strings.Fields(readText(dir, "cgroup.procs"))
+	return filepath.Base(dir) == NodeGroup && err == nil && !slices.Contains(members, strconv.Itoa(os.Getppid()))
+}
+
 func openTree(dir string, processes int64) (*Tree, error) {
-	if err := checkDelegation(dir); err != nil {
-		return nil, err
-	}
 	if processes == 0 {
 		return nil, errors.New("the machine's limit on processes is unknown")
+	}
+	if isNodeGroup(dir) {
+		return &Tree{dir: filepath.Dir(dir), processes: processes}, nil
+	}
+	if err := checkDelegation(dir); err != nil {
+		return nil, err
 	}
 
 	node := filepath.Join(dir, NodeGroup)

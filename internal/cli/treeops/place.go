@@ -80,13 +80,15 @@ func Merge(ctx context.Context, t *localapi.Tree, directory, target string, plac
 }
 
 // Remove removes a file, or with recursive also a directory.
-func Remove(ctx context.Context, t *localapi.Tree, name string, recursive bool) error {
+func Remove(ctx context.Context, t *localapi.Tree, name string, recursive, permanent bool) error {
 	info, err := t.Stat(ctx, name)
 	switch {
 	case err != nil:
 		return err
 	case info.Kind == node.KindFolder && !recursive:
 		return clierr.WithHint(fmt.Errorf("%s is a folder", name), "add -r to remove folders")
+	case permanent:
+		return t.RemovePermanently(ctx, name, recursive)
 	}
 	return t.Remove(ctx, name, recursive)
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/meshnode/meshnode/internal/base/stream"
 	"github.com/meshnode/meshnode/internal/core/task/crash"
 	"github.com/meshnode/meshnode/internal/core/task/gofunc"
+	"github.com/meshnode/meshnode/internal/core/task/handover"
 	"github.com/meshnode/meshnode/internal/core/task/image"
 	"github.com/meshnode/meshnode/internal/core/task/ops"
 	"github.com/meshnode/meshnode/internal/core/task/program"
@@ -89,6 +90,8 @@ type Work struct {
 	Yield func(protocol.Key)
 	// Lend, if not nil, is called when the task's function begins and ends to wait for subtasks.
 	Lend func(k protocol.Key, waits bool)
+	// Handover, if not nil, lets the script outlast a restart of the node.
+	Handover *handover.Run
 }
 
 // Output is the outcome of a successful task.
@@ -153,7 +156,7 @@ func (r *Runner) Abandoned() *gofunc.Caller { return &r.abandoned }
 func (r *Runner) Crashes() *crash.Watch { return r.cfg.Crashes }
 
 // Run runs a task to completion. The error is a *Failed, or wraps the error of ctx. In that case,
-// the output has only the log, and the report of a script that was canceled with ErrDropped.
+// the output has only the log, and the report of a script that was canceled with ErrDropped or handover.ErrKept.
 func (r *Runner) Run(ctx context.Context, w Work) (Output, error) {
 	begin := time.Now()
 	if !hasTask(w.Manifest, w.Task) {
@@ -171,6 +174,7 @@ func (r *Runner) Run(ctx context.Context, w Work) (Output, error) {
 		put:        &inlinePutter{Putter: cmp.Or(w.Store, r.cfg.Store)},
 		log:        stream.NewHeadTail(program.WithDefaults(w.Manifest.Limits).Log),
 	}
+	t.inherit()
 	out, err := t.runAndWait(WithGPUs(ctx, w.Grant.GPUs))
 	if err == nil {
 		out.Outcome = protocol.Outcome{FailedItems: int(t.failedItems.Load()), Skipped: t.skipped, Read: t.inputs.bytesRead()}
@@ -190,6 +194,9 @@ func (r *Runner) Run(ctx context.Context, w Work) (Output, error) {
 	}
 	if ctx.Err() != nil {
 		out.Log = t.log.Bytes()
+		if handover.IsKept(ctx) {
+			t.handOver()
+		}
 		return out, fmt.Errorf("running %s: %w", t, ctx.Err())
 	}
 	failed := *failedIn("", err)

@@ -17,7 +17,11 @@ import (
 // may move fails instead, so that its coordinator can choose the time and the node of the next attempt.
 func (t *running) runTries(ctx context.Context) (Output, error) {
 	m := t.w.Manifest
-	for t.attempt = t.w.Failed + 1; ; t.attempt++ {
+	t.attempt = t.w.Failed + 1
+	if earlier := t.w.Handover.Inherited(); earlier != nil {
+		t.attempt = earlier.Attempt
+	}
+	for ; ; t.attempt++ {
 		out, err := t.runOrSkip(ctx)
 		failure := t.describeAttempt(ctx, err)
 		if failure == "" || t.lastAttempt() {

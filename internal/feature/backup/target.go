@@ -103,7 +103,7 @@ func (t *target) claim() error {
 		return err
 	}
 	if slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return e.Name() != "lost+found" }) {
-		return fmt.Errorf("%w: %s is not empty, and is not a backup, or a node has run in it; choose a new directory", api.ErrInput, t.dir)
+		return fmt.Errorf("%w: %s must be empty, or a backup from which no node has started; choose a new directory", api.ErrInput, t.dir)
 	}
 	return t.mark(false)
 }

@@ -24,6 +24,9 @@ func (c *commandLaunch) shareFiles(ctx context.Context, shipped []subprocess.Fil
 	m := c.manifest
 	releaseSet, releaseAfter := func() {}, func() {}
 	files = command.Files{Shipped: shipped, Owner: fmt.Sprint(c.owner)}
+	if c.Work.Handover.Inherited() != nil { // the script has its copies
+		return files, func() {}, nil
+	}
 	if at := slices.IndexFunc(c.Program.Files, func(f protocol.File) bool { return f.Name == protocol.FileSetName }); at >= 0 {
 		root := c.Program.Files[at].CID
 		fill := func(to *workspace.Source, claim *workspace.Claim) error { return c.extractSet(ctx, root, to, claim) }

@@ -24,6 +24,12 @@ func (c *commandLaunch) withJobSlot(ctx context.Context, env []string) (_ []stri
 			fmt.Fprintf(cmp.Or(c.Work.LiveLog, io.Discard), "meshnode: waiting for a job slot: other commands on this node use {%%} up to %d\n", policy.AtOnce)
 		}}
 	}
+	if earlier := c.Work.Handover.Inherited(); earlier != nil {
+		request.Min = earlier.JobSlot
+	}
 	entry, release, err := c.host.jobSlots.Take(ctx, request)
+	if run := c.Work.Handover; run != nil {
+		run.Next.JobSlot = jobslot.Number([]string{entry})
+	}
 	return append(slices.Clip(env), entry), release, err
 }

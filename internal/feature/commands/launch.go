@@ -87,6 +87,9 @@ func (c *commandLaunch) run(ctx context.Context) ([]byte, error) {
 		return nil, err
 	}
 	run = c.host.confine(run, c.Work.Grant)
+	if c.Program.Errands { // any other program returns its files through the node's socket
+		run.Handover = c.Work.Handover
+	}
 	c.watchYield(&run)
 	log, err := children.Execute(ctx, c.Launch, c.start, run)
 	return log, c.OrUnavailable(err)

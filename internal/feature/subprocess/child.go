@@ -1,8 +1,10 @@
 package subprocess
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"os/exec"
 	"runtime"
@@ -46,13 +48,16 @@ var errNoChild = errors.New("did not answer as a subprocess: its main must call 
 // a time, or by the pool's idle list.
 type child struct {
 	*conn
-	cmd    *exec.Cmd
-	in     *os.File // the parent's end of the child's input
-	out    *os.File
-	fds    fdsocket.Socket
-	stderr *stream.HeadTail // the child's own; valid once done is closed
-	dirs   *poolDirs
-	done   chan struct{} // closed once the process is reaped
+	process *os.Process
+	state   *os.ProcessState // valid once done is closed; nil if that is unknown
+	in      *os.File         // the parent's end of the child's input
+	out     *os.File
+	fds     fdsocket.Socket
+	stderr  *stream.HeadTail // the child's own; valid once done is closed
+	dirs    *poolDirs        // nil if an earlier process has started the child
+	lock    *os.File         // keeps other pools from removing its directories
+	unread  *bytes.Reader    // what an earlier process had read of out, and not handled
+	done    chan struct{}    // closed once the process is reaped
 
 	received, unsent []byte // buffers for the content of frames
 
@@ -61,6 +66,16 @@ type child struct {
 	dir, files, owner string
 	// If it confines commands, their domain and the parent of their directories.
 	domain, own string
+}
+
+// newChild returns a child without its process. Its first frames are read from unread.
+func newChild(in, out *os.File, fds fdsocket.Socket, unread []byte) *child {
+	c := &child{in: in, out: out, fds: fds, stderr: stream.NewHeadTail(16 << 10), done: make(chan struct{})}
+	c.unread = bytes.NewReader(unread)
+	c.conn = newConn(io.MultiReader(c.unread, out), in)
+	c.received = make([]byte, maxOutputFrame)
+	c.unsent = make([]byte, ChunkSize)
+	return c
 }
 
 func startChild(cfg Config, dirs *poolDirs, policy *sandbox.Policy, network *netns.Config) (*child, error) {
@@ -91,20 +106,20 @@ func startChild(cfg Config, dirs *poolDirs, policy *sandbox.Policy, network *net
 	}
 	GrowPipe(in, PipeSize)
 	GrowPipe(out, PipeSize)
-	c := &child{conn: newConn(out, in), in: in, out: out, fds: fds, dirs: dirs,
-		stderr: stream.NewHeadTail(16 << 10), done: make(chan struct{}),
-		received: make([]byte, maxOutputFrame), unsent: make([]byte, ChunkSize)}
-	c.cmd = exec.Command(exe)
-	c.cmd.Args = []string{name, "guest-process"} // what ps shows
-	c.cmd.Env = childEnv(dirs.cache)
-	c.cmd.Stderr = c.stderr
-	c.cmd.ExtraFiles = []*os.File{theirIn, theirOut, theirFDs}
-	c.cmd.WaitDelay = endGrace
-	c.cmd.SysProcAttr = ownGroup()
-	policy.Isolate(c.cmd.SysProcAttr)
-	stage, err := netns.Prepare(c.cmd, network)
+	c := newChild(in, out, fds, nil)
+	c.dirs = dirs
+	c.lock = dirs.lock
+	cmd := exec.Command(exe)
+	cmd.Args = []string{name, "guest-process"} // what ps shows
+	cmd.Env = childEnv(dirs.cache)
+	cmd.Stderr = c.stderr
+	cmd.ExtraFiles = []*os.File{theirIn, theirOut, theirFDs}
+	cmd.WaitDelay = endGrace
+	cmd.SysProcAttr = ownGroup()
+	policy.Isolate(cmd.SysProcAttr)
+	stage, err := netns.Prepare(cmd, network)
 	if err != nil {
-		closeAll(append(c.cmd.ExtraFiles, in, out))
+		closeAll(append(cmd.ExtraFiles, in, out))
 		fds.Close()
 		return nil, err
 	}
@@ -115,17 +130,19 @@ func startChild(cfg Config, dirs *poolDirs, policy *sandbox.Policy, network *net
 		// The parent-death signal is sent when the thread that started the child exits.
 		runtime.LockOSThread()
 		defer runtime.UnlockOSThread()
-		err := c.cmd.Start()
+		err := cmd.Start()
+		c.process = cmd.Process
 		started <- err
 		if err == nil {
 			cfg.Logger.Debug("subprocess started", "pid", c.pid())
-			_ = c.cmd.Wait() // ProcessState has the outcome
+			_ = cmd.Wait() // ProcessState has the outcome
+			c.state = cmd.ProcessState
 			cfg.Logger.Debug("subprocess exited", "pid", c.pid())
 		}
 	}()
 	err = <-started
 	// Close them now, because a reader sees EOF only once all write ends are closed.
-	closeAll(c.cmd.ExtraFiles)
+	closeAll(cmd.ExtraFiles)
 	if err != nil {
 		closeAll([]*os.File{in, out})
 		fds.Close()
@@ -177,10 +194,10 @@ func (c *child) hello() error {
 	return c.out.SetReadDeadline(time.Time{})
 }
 
-func (c *child) pid() int { return c.cmd.Process.Pid }
+func (c *child) pid() int { return c.process.Pid }
 
 // kill kills the child immediately. The method end cleans up its descendants.
-func (c *child) kill() { _ = c.cmd.Process.Kill() }
+func (c *child) kill() { _ = c.process.Kill() }
 
 // end closes the child's input, which makes it kill its task's processes and exit. If it does not,
 // end kills it. The wait is bounded because on an overloaded machine even a killed low-priority
@@ -232,8 +249,8 @@ func (c *child) used(module string) {
 func (c *child) exitDescription() string {
 	<-c.done
 	how := "unknown"
-	if c.cmd.ProcessState != nil {
-		how = c.cmd.ProcessState.String()
+	if c.state != nil {
+		how = c.state.String()
 	}
 	first, _, _ := strings.Cut(strings.TrimSpace(string(c.stderr.Bytes())), "\n")
 	if first == "" {

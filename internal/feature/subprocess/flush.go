@@ -22,6 +22,11 @@ func (t *Task) Flushed(whole bool) { t.emit(frameFlushed, protocol.Encode(whole)
 
 // flush implements Flush.
 func (t *running) flush(ctx context.Context) (whole bool, err error) {
+	release, err := t.flushing.Take(ctx)
+	if err != nil {
+		return false, err
+	}
+	defer release()
 	if err := t.askToFlush(); err != nil {
 		return false, err
 	}

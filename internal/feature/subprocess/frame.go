@@ -24,6 +24,9 @@ import (
 // with return. It answers mount and settle in the same way, and a FUSE device precedes mount in the
 // socket. After listening, the parent may send connect, and a file precedes each in the socket. It may send
 // flush, which the child answers with flushed while the program runs.
+//
+// The parent may send handOver, which the child answers with kept. The parent reads no further. The child exits
+// unless adopt follows in time, which may come from another release; see handover.Format.
 const (
 	frameHello     frame.Kind = 'h'
 	frameTask      frame.Kind = 't' // taskFrame
@@ -44,6 +47,9 @@ const (
 	frameConnect   frame.Kind = 'y'
 	frameFlush     frame.Kind = 'f'
 	frameFlushed   frame.Kind = 'd' // whether the output is whole
+	frameHandOver  frame.Kind = 'w' // the time.Duration within which adopt must follow
+	frameKept      frame.Kind = 'q'
+	frameAdopt     frame.Kind = 'z'
 	frameReturn    frame.Kind = 'v'
 	frameResult    frame.Kind = 'r' // Result
 )
@@ -51,7 +57,7 @@ const (
 const (
 	// helloVersion is the content of the hello frame. It is checked because Config.Executable may
 	// be a different version.
-	helloVersion = "guest 16"
+	helloVersion = "guest 17"
 	// ChunkSize limits the content of input, output and log frames. It is large enough to amortize
 	// the cost of a frame, and small enough to keep a task's memory low.
 	ChunkSize = 128 << 10

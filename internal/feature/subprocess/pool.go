@@ -3,6 +3,7 @@ package subprocess
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"os"
@@ -14,6 +15,7 @@ import (
 
 	"github.com/meshnode/meshnode/internal/base/cgroup"
 	"github.com/meshnode/meshnode/internal/base/lifetime"
+	"github.com/meshnode/meshnode/internal/core/task/handover"
 	"github.com/meshnode/meshnode/internal/core/task/program"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -62,6 +64,9 @@ type Pool struct {
 
 	mu   sync.Mutex
 	dirs *poolDirs // created on first use
+	// inherited holds the children of an earlier process that no run has taken yet, by their IDs.
+	inherited map[int]*child
+	hasKept   bool // a child outlives the pool, and needs its directory
 }
 
 // NewPool returns a pool. It starts no processes.
@@ -92,6 +97,9 @@ func (p *Pool) Close() error {
 	defer p.mu.Unlock()
 	f := p.dirs
 	p.dirs = nil
+	if p.hasKept && f != nil {
+		return f.lock.Close() // the child's copy stays
+	}
 	return f.close()
 }
 
@@ -102,6 +110,7 @@ func (p *Pool) Close() error {
 //   - ctx.Err() if ctx ends first, which terminates the program;
 //   - the error of In or Out, if either fails;
 //   - ErrClosed if the pool is closed;
+//   - handover.ErrKept if the program goes on for the node's next process;
 //   - an *Error otherwise.
 //
 // All processes that a command started are killed when its task ends. Run waits for any Read or
@@ -125,7 +134,7 @@ func (p *Pool) Run(ctx context.Context, r Run) (Report, error) {
 		return Report{}, ErrClosed
 	}
 	defer leave()
-	if !r.Immediate {
+	if !r.Immediate && r.Handover.Inherited() == nil { // an adopted script runs already
 		if err := p.awaitTurn(ctx); err != nil {
 			return Report{}, err
 		}
@@ -136,13 +145,19 @@ func (p *Pool) Run(ctx context.Context, r Run) (Report, error) {
 		}
 	}
 	r.Limits = program.WithDefaults(r.Limits)
+	if earlier := r.Handover.Inherited(); earlier != nil {
+		return p.adopt(ctx, r, plan, &earlier.Child)
+	}
 	for again := true; ; again = false {
 		c, err := p.acquire(&plan)
 		if err != nil {
 			return Report{}, err
 		}
 		t := newRunning(c, r, plan, p.group.Context().Done())
-		report, err := p.execute(ctx, t)
+		t.chooseDir()
+		p.addCgroup(t)
+		report, err := t.execute(ctx)
+		p.release(t, err)
 		if t.reusable {
 			p.children.put(c)
 		}
@@ -154,22 +169,32 @@ func (p *Pool) Run(ctx context.Context, r Run) (Report, error) {
 	}
 }
 
-// execute runs t, in its own cgroup if it asks for one and the pool has them.
-func (p *Pool) execute(ctx context.Context, t *running) (Report, error) {
+// addCgroup gives t its own cgroup, if it asks for one and the pool has them.
+func (p *Pool) addCgroup(t *running) {
 	if !t.plan.OwnCgroup || p.cfg.Cgroups == nil {
-		return t.execute(ctx)
+		return
 	}
-
 	var err error
 	if t.cgroup, err = p.cfg.Cgroups.NewGroup(t.memory.Bytes); err != nil {
 		p.cfg.Logger.Warn("failed to create a task's cgroup; its memory is only sampled", "err", err)
 	}
-	defer func() {
-		if err := t.cgroup.Remove(); err != nil {
-			p.cfg.Logger.Warn("failed to remove a task's cgroup", "err", err)
-		}
-	}()
-	return t.execute(ctx)
+}
+
+// release frees what the pool holds for a run that has returned outcome.
+func (p *Pool) release(t *running, outcome error) {
+	if errors.Is(outcome, handover.ErrKept) {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		p.hasKept = true
+		return
+	}
+	p.removeCgroup(t.cgroup)
+}
+
+func (p *Pool) removeCgroup(g *cgroup.Group) {
+	if err := g.Remove(); err != nil {
+		p.cfg.Logger.Warn("failed to remove a task's cgroup", "err", err)
+	}
 }
 
 // awaitTurn adds a token to p.turns, in the order of its calls.

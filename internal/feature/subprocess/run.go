@@ -7,6 +7,7 @@ import (
 	"io"
 	"time"
 
+	"github.com/meshnode/meshnode/internal/core/task/handover"
 	"github.com/meshnode/meshnode/internal/core/task/program"
 	"github.com/meshnode/meshnode/internal/core/task/resource"
 	"github.com/meshnode/meshnode/protocol"
@@ -50,6 +51,9 @@ type Run struct {
 	// Ended, if set, is called when the program has exited. Run then waits for any Read of In that
 	// is in progress, so Ended must unblock a Read that depends on the program.
 	Ended func()
+	// Handover, if set, lets the program outlast a restart of the node. Such a program must need nothing of its parent
+	// but Plan.OnEvent and Plan.OnListen, and must send an event once it has no more use for the files of its run.
+	Handover *handover.Run
 }
 
 // Runner runs a program. It is [Pool.Run], or a function that adjusts r and then calls that.

@@ -12,6 +12,7 @@ import (
 	"github.com/meshnode/meshnode/internal/base/cgroup"
 	"github.com/meshnode/meshnode/internal/base/lifetime"
 	"github.com/meshnode/meshnode/internal/base/stream"
+	"github.com/meshnode/meshnode/internal/core/task/handover"
 	"github.com/meshnode/meshnode/internal/core/task/redact"
 	"github.com/meshnode/meshnode/internal/core/task/resource"
 	"github.com/meshnode/meshnode/protocol"
@@ -39,6 +40,9 @@ type running struct {
 	mounts  runMounts
 	link    link
 	telling sync.Mutex // is held while tell has a deadline on the child's input
+	keeping keeping
+	// flushing is held until a flush has its answer, which must not go to the node's next process.
+	flushing lifetime.Turn
 
 	started chan struct{} // closed when the program starts
 	done    chan struct{} // closed when the child has sent its last frame
@@ -69,13 +73,18 @@ func newRunning(c *child, r Run, plan Plan, closing <-chan struct{}) *running {
 	for range window {
 		t.credits <- struct{}{}
 	}
-	if !plan.isModule() {
+	t.keeping.init(r.Handover != nil)
+	return t
+}
+
+// chooseDir gives a command its directory.
+func (t *running) chooseDir() {
+	if c := t.child; !t.plan.isModule() {
 		t.dir = c.dirs.next(c.own)
 		t.lastDir = c.dir
 		c.dir = t.dir
-		c.files, c.owner = plan.Files, plan.Owner
+		c.files, c.owner = t.plan.Files, t.plan.Owner
 	}
-	return t
 }
 
 // execute runs the program, and returns once it has been cleaned up.
@@ -85,20 +94,32 @@ func (t *running) execute(ctx context.Context) (Report, error) {
 	noInput := t.plan.Input == InputNone
 	if noInput {
 		fed <- true
+		t.offerHandoverLater(ctx, &others)
 	} else {
 		others.Go(func() { t.watch(ctx) })
-		others.Go(func() { fed <- t.feed() })
+		others.Go(func() {
+			fed <- t.feed()
+			t.offerHandoverLater(ctx, &others)
+		})
 	}
 
 	sendErr := t.child.Send(frameTask, t.encode())
 	stopWatching := func() {}
 	if sendErr == nil {
 		if noInput {
-			t.begin()
+			t.begin(time.Now())
 			stopWatching = t.watchLater(ctx)
 		}
 		t.listen()
 	}
+	return t.finish(fed, func() {
+		stopWatching()
+		others.Wait()
+	})
+}
+
+// finish follows listen. The function awaitOthers waits for the run's other goroutines, one of which fills fed.
+func (t *running) finish(fed <-chan bool, awaitOthers func()) (Report, error) {
 	t.link.close()
 	t.mounts.finish()
 	_ = t.stderr.Flush() // a failing observer does not fail the task
@@ -110,11 +131,13 @@ func (t *running) execute(ctx context.Context) (Report, error) {
 	if t.run.Ended != nil && !t.begun.IsZero() { // otherwise no input was read, and Run may retry
 		t.run.Ended()
 	}
-	stopWatching()
-	others.Wait()
+	awaitOthers()
+	report := Report{Log: t.log.Bytes(), Took: took}
+	if t.keeping.isKept && t.detach() {
+		return report, handover.ErrKept
+	}
 	t.cleanUp(<-fed)
 	t.mounts.close()
-	report := Report{Log: t.log.Bytes(), Took: took}
 	if t.result != nil {
 		report.PeakMemory = t.result.Peak
 		report.CPUTime = t.result.CPU
@@ -214,8 +237,8 @@ func (t *running) watchLater(ctx context.Context) (wait func()) {
 }
 
 // begin records that the program has started.
-func (t *running) begin() {
-	t.begun = time.Now()
+func (t *running) begin(at time.Time) {
+	t.begun = at
 	close(t.started)
 	if t.run.Started != nil {
 		t.run.Started(t.dir)
@@ -235,7 +258,7 @@ func (t *running) listen() {
 		switch kind {
 		case frameStarted:
 			if t.begun.IsZero() { // a duplicate frame must not crash the node
-				t.begin()
+				t.begin(time.Now())
 			}
 		case frameCredit:
 			t.credit()
@@ -254,15 +277,22 @@ func (t *running) listen() {
 		case frameEventPart:
 			t.event = append(t.event, content...)
 		case frameEvent:
+			t.keeping.noteEvent(t.event, content)
 			t.deliver(content)
 		case frameCall:
+			t.keeping.noteCall()
 			t.answer(content)
 		case frameMount:
 			t.serveMount(content)
 		case frameSettle:
 			t.settleMounts()
 		case frameListening:
+			t.keeping.listening = true
 			t.offerLink()
+		case frameKept:
+			if t.keep() {
+				return
+			}
 		case frameFlushed:
 			t.endFlush(content)
 		case frameResult:
@@ -323,7 +353,8 @@ func (t *running) cleanUp(fed bool) {
 	t.enforcer.Wait()
 	killed := t.cause != nil && t.plan.isModule()
 	healthy := t.result != nil && !t.result.Retire
-	isSpent := killed || t.plan.Network != nil // a rank's namespaces serve only one task
+	meetsRestart := t.child.dirs == nil || t.keeping.asked.Load()
+	isSpent := killed || meetsRestart || t.plan.Network != nil // a rank's namespaces serve only one task
 	if healthy && fed && !isSpent {
 		t.reusable = true
 		if t.plan.isModule() {

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"syscall"
+	"time"
 
 	"github.com/meshnode/meshnode/internal/base/lifetime"
 	"github.com/meshnode/meshnode/internal/base/stream"
@@ -105,6 +106,7 @@ func childPipe(fd int) *os.File {
 func (s *server) listen() {
 	defer s.shutdown()
 	var t *Task
+	var orphaned *time.Timer // set between handOver and adopt
 	for {
 		kind, content, err := s.receive(s.buffer())
 		if err != nil {
@@ -137,11 +139,24 @@ func (s *server) listen() {
 			t.acceptFile()
 		case kind == frameFlush:
 			lifetime.Signal(t.flushes)
+		case kind == frameHandOver && orphaned == nil:
+			orphaned = s.awaitAdoption(content)
+		case kind == frameAdopt && orphaned != nil:
+			orphaned.Stop()
+			orphaned = nil
 		default:
 			return
 		}
 		s.recycle(content)
 	}
+}
+
+// awaitAdoption answers frameHandOver. The child exits when the timer fires, even if its pipes are still open.
+func (s *server) awaitAdoption(content []byte) *time.Timer {
+	var grace time.Duration
+	_ = protocol.Decode(content, &grace) // a malformed request ends the child at once
+	go s.emit(frameKept, nil)
+	return time.AfterFunc(grace, s.shutdown)
 }
 
 func (s *server) run(t *Task) Result {

@@ -1,9 +1,11 @@
 package localapi
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
 	"os"
 	"slices"
@@ -163,8 +165,12 @@ func (c *Client) JobStatus(ctx context.Context, job protocol.CID) (api.JobStatus
 
 // Wait waits for the job to end. If report is not nil, it is called with the latest status, up to
 // 20 times per second.
-func (c *Client) Wait(ctx context.Context, job protocol.CID, report func(api.JobStatus)) (api.JobStatus, error) {
-	return route.Wait.Call(ctx, c, job, report)
+func (c *Client) Wait(ctx context.Context, job protocol.CID, report func(api.JobStatus)) (st api.JobStatus, err error) {
+	err = c.throughRestarts(ctx, func() error {
+		st, err = route.Wait.Call(ctx, c, job, report)
+		return err
+	})
+	return st, err
 }
 
 // FindTask waits until a script runs. Until then, it passes the job's status to report, which may be nil.
@@ -224,8 +230,43 @@ func (c *Client) FollowLogs(ctx context.Context, job protocol.CID, each func(api
 }
 
 // Follow calls each for every task of a stage as it completes, until the stage or the job ends.
-func (c *Client) Follow(ctx context.Context, job protocol.CID, stage string, each func(api.TaskDone) error) (api.JobStatus, error) {
-	return route.Follow.Call(ctx, c, route.Stage{Job: job, Name: stage}, each)
+func (c *Client) Follow(ctx context.Context, job protocol.CID, stage string, each func(api.TaskDone) error) (st api.JobStatus, err error) {
+	passed := map[int]protocol.CID{} // a node that has restarted reports those again
+	var failed error                 // each may have lost the node too, but must not be repeated
+	err = c.throughRestarts(ctx, func() error {
+		st, err = route.Follow.Call(ctx, c, route.Stage{Job: job, Name: stage}, func(d api.TaskDone) error {
+			if result, known := passed[d.Index]; known && result == d.Result {
+				return nil
+			}
+			passed[d.Index] = d.Result
+			failed = each(d)
+			return failed
+		})
+		if failed != nil {
+			return nil
+		}
+		return err
+	})
+	return st, cmp.Or(failed, err)
+}
+
+// Output calls each with the live output of a job's scripts, until the job ends.
+func (c *Client) Output(ctx context.Context, job protocol.CID, each func(api.OutputChunk) error) error {
+	passed := map[string]int64{} // the end of what each has had, by run
+	return c.throughRestarts(ctx, func() error {
+		_, err := route.Output.Call(ctx, c, job, func(chunk api.OutputChunk) error {
+			run := fmt.Sprint(chunk.Worker, chunk.Run)
+			known := min(max(0, passed[run]-chunk.Offset), int64(len(chunk.Data)))
+			chunk.Offset += known
+			chunk.Data = chunk.Data[known:]
+			if chunk.Offset < passed[run] {
+				return nil
+			}
+			passed[run] = chunk.Offset + int64(len(chunk.Data))
+			return each(chunk)
+		})
+		return err
+	})
 }
 
 // Runs returns the runs of a job's tasks, ended or not, in task order.

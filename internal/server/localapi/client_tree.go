@@ -2,6 +2,7 @@ package localapi
 
 import (
 	"context"
+	"errors"
 	"io"
 	"io/fs"
 	"os"
@@ -62,6 +63,15 @@ func (t *Tree) SetAttributes(ctx context.Context, path string, mode *fs.FileMode
 // Remove removes a file, link or directory.
 func (t *Tree) Remove(ctx context.Context, path string, all bool) error {
 	return change(ctx, t, route.Remove, route.Name{Path: path, All: all})
+}
+
+// RemovePermanently is like Remove, but skips the trash.
+func (t *Tree) RemovePermanently(ctx context.Context, path string, all bool) error {
+	err := change(ctx, t, route.Remove, route.Name{Path: path, All: all, Permanent: true})
+	if errors.Is(err, route.ErrOldNode) { // it has no trash
+		return t.Remove(ctx, path, all)
+	}
+	return err
 }
 
 // Copy copies a file, link or directory.

@@ -56,6 +56,7 @@ func Listen(dir string, h http.Handler, log *slog.Logger) (*Server, error) {
 	if err != nil {
 		return nil, err
 	}
+	endRestart(dir)
 	check := func(c *net.UnixConn) error { return checkPeer(c, os.Getuid()) }
 	s := &Server{
 		handler: h, dir: dir, log: log, file: file,

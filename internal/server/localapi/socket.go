@@ -29,6 +29,9 @@ func connect(ctx context.Context, dir string) (*net.UnixConn, error) {
 	defer release()
 	d := net.Dialer{Timeout: connectTimeout}
 	c, err := d.DialContext(ctx, "unix", path)
+	if isNotRunning(err) && AwaitRestart(ctx, dir) {
+		c, err = d.DialContext(ctx, "unix", path)
+	}
 	if err != nil {
 		return nil, err
 	}

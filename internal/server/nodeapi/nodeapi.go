@@ -20,10 +20,14 @@ import (
 	"github.com/meshnode/meshnode/node"
 )
 
-// Listen creates the socket of n in dir. It fails as localapi.Listen does. Log may be nil.
-func Listen(n *node.Node, dir string, log *slog.Logger) (*localapi.Server, error) {
+// Listen creates the socket of n in dir. It fails as localapi.Listen does. Log may be nil. Each of more adds routes
+// for the node's owner.
+func Listen(n *node.Node, dir string, log *slog.Logger, more ...func(*http.ServeMux)) (*localapi.Server, error) {
 	log = cmp.Or(log, slog.New(slog.DiscardHandler))
 	owner := Handler(n, dir, log)
+	for _, add := range more {
+		add(owner)
+	}
 	s, err := localapi.Listen(dir, owner, log)
 	if err == nil && n.Tenants() != nil {
 		confined := tenants{node: n, dir: dir, owner: owner, members: n.Admitted}

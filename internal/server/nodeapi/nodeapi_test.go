@@ -60,7 +60,11 @@ func TestEveryRouteIsServed(t *testing.T) {
 	mux := Handler(runNode(t), t.TempDir(), slog.New(slog.DiscardHandler))
 	for _, pattern := range declaredPatterns(t) {
 		method, path, _ := strings.Cut(pattern, " ")
-		if _, found := mux.Handler(httptest.NewRequest(method, path, nil)); found != pattern {
+		want := pattern
+		if path == "/v1/restart" { // package daemon adds it, because an embedded node must not replace its program
+			want = ""
+		}
+		if _, found := mux.Handler(httptest.NewRequest(method, path, nil)); found != want {
 			t.Errorf("%s is served by %q", pattern, found)
 		}
 	}

@@ -67,7 +67,21 @@ func handleTree(mux *http.ServeMux, n *node.Node) {
 	change(mux, route.Copied, func(ctx context.Context, q route.Entry) error { return t.Copied(ctx, q.Info.CID) })
 	change(mux, route.Link, func(ctx context.Context, q route.Entry) error { return t.Link(ctx, *q.Info) })
 	change(mux, route.Symlink, func(ctx context.Context, q route.Name) error { return t.Symlink(ctx, q.To, q.Path) })
-	change(mux, route.Remove, func(ctx context.Context, q route.Name) error { return t.Remove(ctx, q.Path, q.All) })
+	change(mux, route.Remove, func(ctx context.Context, q route.Name) error {
+		if q.Permanent {
+			return t.RemovePermanently(ctx, q.Path, q.All)
+		}
+		return t.Remove(ctx, q.Path, q.All)
+	})
+	route.Trash.Handle(mux, func(ctx context.Context, q route.Name) ([]api.TrashEntry, error) {
+		if q.Permanent {
+			return t.EmptyTrash(ctx, q.Path)
+		}
+		return t.Trash(ctx, q.Path)
+	})
+	route.Restore.Handle(mux, func(ctx context.Context, q route.Name, report api.Progress) (api.Transferred, error) {
+		return t.Restore(ctx, q.Path, q.Restore, report)
+	})
 	change(mux, route.Mkdir, func(ctx context.Context, q route.Name) error {
 		return t.Mkdir(ctx, q.Path, *cmp.Or(q.Mode, new(fs.FileMode(0o755))), q.All)
 	})

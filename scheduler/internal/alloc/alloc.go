@@ -101,6 +101,21 @@ func (p *Pool) Take(r Request) (Grant, bool) {
 	return g, ok
 }
 
+// Reclaim grants r on the GPUs with the given IDs, whether or not it is free. It leaves out the devices and the named
+// resources that the node lacks.
+func (p *Pool) Reclaim(r Request, gpus []string) Grant {
+	g := Grant{Memory: r.Memory}
+	g.resources = slices.DeleteFunc(slices.Clone(r.Resources), func(a protocol.Amount) bool { return indexOf(p.has.Resources, a.Name) < 0 })
+	for device, gpu := range p.has.GPUs {
+		if slices.Contains(gpus, gpu.ID) {
+			s, _ := p.shareOf(r, device) // the task runs there, whatever the size
+			g.shares = append(g.shares, s)
+		}
+	}
+	p.Claim(g)
+	return g
+}
+
 // Claim takes a grant that Find returned, on p or on a clone of p that has at least as much in use.
 func (p *Pool) Claim(g Grant) { p.add(g, 1) }
 

@@ -109,7 +109,7 @@ func (w *Worker) LendSlot(now time.Time, id uint64, lent bool) []effect.Effect {
 // long as a task takes. Within a family, it yields to deeper calls at once, and never to shallower ones.
 func (w *Worker) SlotWanted(now time.Time, id uint64) bool {
 	at := slices.IndexFunc(w.calls.held, func(s callSlot) bool { return s.id == id })
-	if at < 0 || w.paused {
+	if at < 0 || w.rests() {
 		return true
 	}
 	s := w.calls.held[at]
@@ -138,7 +138,7 @@ func (w *Worker) grant(now time.Time) []effect.Effect {
 	if len(w.queue) == 0 {
 		w.calls.setOwed(false)
 	}
-	if w.paused {
+	if w.rests() {
 		return nil
 	}
 	granted := w.calls.grant(now, w.slots-w.UsedSlots(), w.preempt.keptSlots())

@@ -119,7 +119,10 @@ func (w *Worker) SetRoom(why string) []effect.Effect {
 }
 
 // accepts reports whether the worker accepts new tasks.
-func (w *Worker) accepts() bool { return !w.draining && !w.paused && w.full == "" }
+func (w *Worker) accepts() bool { return !w.draining && !w.rests() && w.full == "" }
+
+// rests reports whether the worker accepts no calls either.
+func (w *Worker) rests() bool { return w.paused || w.held }
 
 // A paused node has given its processor back to its owner. Unlike a draining node, it still stores
 // copies and coordinates jobs, and a job that needs it is accepted and waits.

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/meshnode/meshnode/internal/base/sorting"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/scheduler/internal/alloc"
 )
@@ -210,7 +211,7 @@ func (f *forecast) tenants() []tenant {
 		out = append(out, tenant{grant: w.leases[id].grant, ends: f.now})
 	}
 	out = append(out, tenant{demand: demand{cores: w.calls.usedByProcesses()}, ends: f.now})
-	slices.SortStableFunc(out, func(a, b tenant) int { return b.ends.Compare(a.ends) })
+	sorting.StableBy(out, func(a, b tenant) int { return b.ends.Compare(a.ends) })
 	return out
 }
 

@@ -181,7 +181,7 @@ func (w *Worker) serveWaitlist(now time.Time) []effect.Effect {
 	l := &w.waitlist
 	l.slotsHeld = false
 	w.preempt.leases = nil
-	if len(l.tickets) == 0 || w.paused {
+	if len(l.tickets) == 0 || w.rests() {
 		return nil
 	}
 	w.rankTickets(now)

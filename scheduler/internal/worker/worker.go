@@ -3,7 +3,7 @@
 // [Worker] is the only machine, apart from the [Health] of a replica. Its parts are:
 //
 //   - Bids, and the life of a task: worker.go, claims.go, span.go, alone.go, yield.go, lend.go, drain.go,
-//     decline.go, once.go and replica*.go.
+//     decline.go, once.go, restart.go and replica*.go.
 //   - The queue of small tasks: queue.go, queue_room.go, spare_slot.go and steal.go.
 //   - The waitlist of all tasks that find no room: waitlist*.go, shares.go, forecast.go and memory.go.
 //   - The seats of ranks: seats.go and seat_tickets.go.
@@ -79,6 +79,7 @@ type Worker struct {
 	declined declinedJobs
 	draining bool   // it accepts no more tasks
 	paused   bool   // it accepts no tasks or calls until Resume
+	held     bool   // likewise until the end of a restart; see Hold
 	full     string // the reason that there is no space for results, or ""
 }
 
@@ -148,6 +149,9 @@ func (w *Worker) Offered(now time.Time, from peer.ID, o *protocol.Offer, missing
 	}
 	if w.full != "" {
 		refusal = w.full
+	}
+	if w.held {
+		refusal = restartRefusal
 	}
 	if w.paused {
 		refusal = member.PauseRefusal

@@ -127,6 +127,9 @@ type reserveError struct {
 	quota   bool // the quota is the limit, and not the disk
 }
 
+// CopySize returns the size of the refused copy, or 0 if it is unknown.
+func (e reserveError) CopySize() int64 { return e.size }
+
 func (e reserveError) Error() string {
 	limit := "the disk"
 	if e.quota {

@@ -66,6 +66,10 @@ func TestSmoke(t *testing.T) {
 		r := smoke(t, "busy", "--nodes", "3", "--busy", "3s")
 		between(t, r, "slots in use, mean", 1, 100)
 	})
+	t.Run("age", func(t *testing.T) {
+		r := smoke(t, "age", "--history", "100", "--idle", "1s")
+		between(t, r, "a new node, large against small", 0.1, 100)
+	})
 	t.Run("churn", func(t *testing.T) {
 		r := smoke(t, "churn", "--nodes", "5", "--churn", "6s", "--every", "2s")
 		between(t, r, "nodes killed, and as many started", 2, 4)

@@ -13,7 +13,6 @@ import (
 	"github.com/meshnode/meshnode/internal/cli/ui/advice"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/internal/server/localapi"
-	"github.com/meshnode/meshnode/internal/server/localapi/route"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -50,7 +49,7 @@ func followVersion(ctx context.Context, c *localapi.Client, id protocol.CID, std
 		return w.console(chunk.Index).live(chunk)
 	}
 	defer lifetime.Start(ctx,
-		func(ctx context.Context) { _, _ = route.Output.Call(ctx, c, id, printLive) }, // Wait reports a lasting failure
+		func(ctx context.Context) { _ = c.Output(ctx, id, printLive) }, // Wait reports a lasting failure
 		func(ctx context.Context) { enter.NoteWaiting(ctx, c, id, w.note) })()
 	st, err := c.Wait(ctx, id, nil)
 	st.Error = w.names.Replace(st.Error)

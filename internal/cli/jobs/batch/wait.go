@@ -25,7 +25,6 @@ import (
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/internal/core/task/shellcmd"
 	"github.com/meshnode/meshnode/internal/server/localapi"
-	"github.com/meshnode/meshnode/internal/server/localapi/route"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -74,7 +73,7 @@ func wait(ctx context.Context, c *localapi.Client, s submitted, stdout, stderr i
 	w.preparations = progress.Preparations{Names: w.names, Stderr: stderr}
 	stop := lifetime.Start(ctx,
 		// The reports have all the output, and any lasting failure affects them too.
-		func(ctx context.Context) { _, _ = route.Output.Call(ctx, c, id, w.printLive) },
+		func(ctx context.Context) { _ = c.Output(ctx, id, w.printLive) },
 		func(ctx context.Context) { enter.Watch(ctx, c, id, w.note, w.observe) },
 		func(ctx context.Context) { w.noteRanks(ctx, id) })
 	st, err := c.Follow(ctx, id, script.Stage, func(d api.TaskDone) error { return w.finish(ctx, d) })

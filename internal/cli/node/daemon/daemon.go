@@ -24,11 +24,13 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/cgroup"
+	"github.com/meshnode/meshnode/internal/base/lifetime"
 	"github.com/meshnode/meshnode/internal/base/machine"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/node/config"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/internal/core/task/gpu"
+	"github.com/meshnode/meshnode/internal/core/task/handover"
 	"github.com/meshnode/meshnode/internal/feature/doctor/checkup"
 	"github.com/meshnode/meshnode/internal/server/nodeapi"
 	"github.com/meshnode/meshnode/node"
@@ -48,12 +50,14 @@ type Options struct {
 	Settings    *config.Settings // saved once the node is up; may be nil
 	LogFile     string           // replaces standard output and error once the node is up; "" for none
 	Ready       *os.File         // from ReadyPipe; written and closed once the node is up
+	Args        []string         // start the node again, in a restart
+	Inherited   *handover.State  // from Inherit
 	// Unadmitted replaces the warning that a joining node has reached no member. It receives the
 	// addresses at which a member can dial the node instead, and may be nil.
 	Unadmitted func(addrs []string)
 }
 
-// Run runs a node until ctx is done, which is not an error.
+// Run runs a node until ctx is done, which is not an error. After a restart it does not return.
 func Run(ctx context.Context, home config.Home, o *Options, out io.Writer) error {
 	// A node outlives the reader of its output, as in "start --detach | head -1". While SIGPIPE is
 	// caught, a write fails instead. Ignoring the signal would also ignore it in the node's tasks.
@@ -91,10 +95,13 @@ func Run(ctx context.Context, home config.Home, o *Options, out io.Writer) error
 	if gate != nil {
 		defer gate.Close() // serving may have closed it already
 	}
+	restarts := newRestarter(o)
+	o.Config.Restart = restarts.Link()
 	n, err := openNode(o.Config)
 	if err != nil {
 		return startHint(home, o, err)
 	}
+	restarts.node = n
 	if named {
 		if err := storage.ReplaceFile(filepath.Join(dir, nameFile), []byte(o.Config.Name), true); err != nil {
 			return errors.Join(fmt.Errorf("saving the node's name: %w", err), n.Close())
@@ -115,7 +122,7 @@ func Run(ctx context.Context, home config.Home, o *Options, out io.Writer) error
 	go trimWhenIdle(chores)
 	ended := make(chan error, 1)
 	go func() {
-		err := serve(ctx, n, o, gate, process, func() error {
+		next, err := serve(ctx, restarts, gate, process, func() error {
 			if o.Settings != nil {
 				o.Settings.Save(os.Stderr)
 			}
@@ -127,7 +134,14 @@ func Run(ctx context.Context, home config.Home, o *Options, out io.Writer) error
 			}
 			return o.leaveTerminal(chores, log)
 		})
-		ended <- errors.Join(err, n.Close())
+		err = errors.Join(err, n.Close())
+		if next != nil && ctx.Err() == nil {
+			if err != nil {
+				o.Config.Logger.Warn("the node did not close cleanly before its restart", "err", err)
+			}
+			err = next.execute()
+		}
+		ended <- err
 	}()
 	select {
 	case err = <-ended:
@@ -219,9 +233,11 @@ func savedName(dir string, log *slog.Logger) string {
 	return host
 }
 
-// serve runs the node and, once it is ready, its local API and gateway. It returns when ctx is done
-// or one of them fails. It records the wait for admission and the outcome of the handover in process.
-func serve(ctx context.Context, n *node.Node, o *Options, gate net.Listener, process *processLock, ready func() error) error {
+// serve runs the node and, once it is ready, its local API and gateway. It returns when ctx is done,
+// one of them fails, or the node is to restart. It records the wait for admission and the outcome of the handover
+// in process.
+func serve(ctx context.Context, restarts *restarter, gate net.Listener, process *processLock, ready func() error) (next *successor, _ error) {
+	n, o := restarts.node, restarts.options
 	cfg := &o.Config
 	life, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
@@ -231,18 +247,20 @@ func serve(ctx context.Context, n *node.Node, o *Options, gate net.Listener, pro
 	defer stopReporting()
 	select {
 	case err := <-ran:
-		return err
+		return nil, err
 	case <-ctx.Done():
 		cancel()
-		return <-ran
+		return nil, <-ran
 	case <-n.Ready():
 		stopReporting()
 	}
-	server, err := nodeapi.Listen(n, cfg.Dir, cfg.Logger)
+	server, err := nodeapi.Listen(n, cfg.Dir, cfg.Logger, restarts.register)
 	if err != nil {
 		cancel()
-		return errors.Join(err, <-ran)
+		return nil, errors.Join(err, <-ran)
 	}
+	stopAdopting := lifetime.Start(life, func(ctx context.Context) { restarts.adopt(ctx, process) })
+	defer stopAdopting()
 	served := make(chan error, 1)
 	go func() { served <- serveWithGateway(life, server, gate, n, cfg.Logger) }()
 	logging := make(chan struct{})
@@ -258,13 +276,17 @@ func serve(ctx context.Context, n *node.Node, o *Options, gate net.Listener, pro
 			ran <- nil
 		case err = <-served:
 			served <- nil
+		case next = <-restarts.next:
+			err = server.Close()
 		case <-ctx.Done():
 			err = server.Close() // aborts any drain in progress
-			HandOver(n, o.StopTimeout, io.MultiWriter(process, os.Stderr))
+			report := io.MultiWriter(process, os.Stderr)
+			fmt.Fprint(report, stoppedText(restarts.Tasks(life)))
+			HandOver(n, o.StopTimeout, report)
 		}
 	}
 	cancel()
-	return errors.Join(err, <-served, <-ran, server.Close())
+	return next, errors.Join(err, <-served, <-ran, server.Close())
 }
 
 // lockWait is how long a killed node may still hold its directory lock, while the kernel frees its

@@ -14,6 +14,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/node"
 )
 
@@ -34,6 +35,10 @@ type Process struct {
 	Supervisor  *Supervisor   `json:"supervisor,omitempty"`
 	// Program is the path of the executable, with which Python programs receive files if none is installed.
 	Program string `json:"program,omitempty"`
+	// Started is when the process began to run that program.
+	Started time.Time `json:"started,omitzero"`
+	// Restart is set once the program has adopted the scripts of an earlier one.
+	Restart *api.Restart `json:"restart,omitempty"`
 	// Joining is set while the node waits for a member to admit it.
 	Joining *Joining `json:"joining,omitempty"`
 	// Forwards are those that the node keeps open.
@@ -70,6 +75,7 @@ func lockProcess(dir string, stopTimeout time.Duration) (*processLock, error) {
 			program, _ := os.Executable() // it is optional
 			l.update(func(p *Process) {
 				*p = Process{PID: os.Getpid(), Host: host, StopTimeout: stopTimeout, Supervisor: ownSupervisor(), Program: program}
+				p.Started = time.Now()
 			})
 			return l, nil
 		case !held:

@@ -2,12 +2,14 @@ package daemon
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/quantity"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/internal/core/job/jobquery"
@@ -47,7 +49,9 @@ func HandOver(n *node.Node, within time.Duration, stderr io.Writer) {
 	defer cancel()
 	unreported := false // runs have outlasted the drain, so no other node knows how they have ended
 	if st := n.Status(); st.Neighbours() == 0 {
-		detachJobs(ctx, n, stderr)
+		if err := detachJobs(ctx, n); err != nil {
+			fmt.Fprintf(stderr, "meshnode: %v\n", err)
+		}
 		warnLastNode(ctx, n, st, stderr)
 	} else {
 		drained, err := drainBriefly(n, within)
@@ -111,19 +115,32 @@ func reportDrain(n *node.Node, st node.DrainStatus, err error, stderr io.Writer)
 	}
 }
 
-// detachJobs stores the local inputs of attached jobs, so that the next start can continue them. A drain
+// detachJobs stores the local inputs of this node's attached jobs, so that its next process can continue them. A drain
 // does that too.
-func detachJobs(ctx context.Context, n *node.Node, stderr io.Writer) {
+func detachJobs(ctx context.Context, n *node.Node) (failed error) {
 	// A job that is left out says what happened when the node starts again.
 	open, _ := n.FindJobs(ctx, node.JobQuery{States: []string{jobquery.Open}})
 	for _, st := range open.Jobs {
-		if !st.Uncommitted {
+		if !st.Uncommitted || st.Submitter != n.ID() {
 			continue
 		}
 		if err := n.Detach(ctx, st.Job); err != nil {
-			fmt.Fprintf(stderr, "meshnode: job %s cannot continue after a restart: %v\n", st.Job, err)
+			failed = errors.Join(failed, fmt.Errorf("job %s cannot continue after a restart: %w", st.Job, err))
 		}
 	}
+	return failed
+}
+
+// stoppedText names the tasks that a stop ends.
+func stoppedText(tasks []api.LocalWork) string {
+	var text strings.Builder
+	for _, line := range DescribeWork(tasks, false) {
+		fmt.Fprintf(&text, "meshnode: stopping %s\n", line)
+	}
+	if slices.ContainsFunc(tasks, func(t api.LocalWork) bool { return t.Why == "" }) {
+		text.WriteString("hint: scripts start again, from their checkpoints if they have any; meshnode restart keeps them running\n")
+	}
+	return text.String()
 }
 
 // handoverText lists the data that was handed over and the data that only this node holds.

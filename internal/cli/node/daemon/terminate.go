@@ -12,6 +12,7 @@ import (
 	"github.com/meshnode/meshnode/internal/base/lifetime"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/node/config"
+	"github.com/meshnode/meshnode/internal/server/localapi"
 )
 
 const (
@@ -28,16 +29,13 @@ func Stop(ctx context.Context, home config.Home) (Process, error) {
 	if err != nil {
 		return Process{}, err
 	}
+	localapi.AwaitRestart(ctx, dir)
 	p, err := Running(dir)
 	if p == nil {
 		return Process{}, whyNoProcess(home, dir, err)
 	}
-	if host, _ := os.Hostname(); p.PID <= 0 {
-		err := fmt.Errorf("the node in %s runs on another machine or in another container", dir)
-		if p.Host != "" && p.Host != host {
-			err = fmt.Errorf("%w: %s", err, p.Host)
-		}
-		return *p, clierr.WithHint(err, "run this command there")
+	if p.PID <= 0 {
+		return *p, elsewhereError(dir, p)
 	}
 	f, err := os.Open(filepath.Join(dir, processFile))
 	if err != nil {
@@ -64,6 +62,15 @@ func Stop(ctx context.Context, home config.Home) (Process, error) {
 		}
 	}
 	return *p, clierr.WithHint(fmt.Errorf("the node did not stop within %v", limit), fmt.Sprintf("kill it, which loses no data, with: kill -9 %d", p.PID))
+}
+
+// elsewhereError is the error for a process whose ID is unknown here.
+func elsewhereError(dir string, p *Process) error {
+	err := fmt.Errorf("the node in %s runs on another machine or in another container", dir)
+	if host, _ := os.Hostname(); p.Host != "" && p.Host != host {
+		err = fmt.Errorf("%w: %s", err, p.Host)
+	}
+	return clierr.WithHint(err, "run this command there")
 }
 
 // terminate signals a node's process if running reports that it still holds its lock.

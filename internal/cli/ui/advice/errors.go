@@ -96,7 +96,7 @@ func nodeHint(home config.Home, err error) string {
 	case errors.As(err, &silent):
 		return Unresponsive(silent)
 	case errors.Is(err, route.ErrStopping), errors.Is(err, localapi.ErrGone):
-		return "accepted jobs continue; use any other node, or restart this one with: " + home.Command() + " start"
+		return "accepted jobs continue; if the node was only restarting, repeat the command; otherwise use any other node, or start this one with: " + home.Command() + " start"
 	case errors.Is(err, route.ErrOldNode):
 		return "restart the node, so that it runs this release; accepted jobs continue: " + home.Command() + " stop, and then " + home.Command() + " start"
 	case errors.Is(err, api.ErrUnknownJob):
@@ -111,7 +111,7 @@ func nodeHint(home config.Home, err error) string {
 	case errors.Is(err, api.ErrNotFinished):
 		return "wait for it with: " + home.Command() + " job wait JOB"
 	case errors.Is(err, api.ErrDiskFull):
-		return "see what uses the space with: " + home.Command() + " df; free it with rm PATH, unpin CID or job rm JOB, and then gc --all" + nodesWithRoom(home)
+		return "see what uses the space with: " + home.Command() + " df; free it with rm --permanent PATH, unpin CID or job rm JOB, and then gc --all" + nodesWithRoom(home)
 	case errors.Is(err, api.ErrNoIPFS):
 		return "start the node with --ipfs-swarm-key and the private IPFS network's swarm.key file"
 	case errors.Is(err, api.ErrNoIPFSPeer):

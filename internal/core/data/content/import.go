@@ -90,8 +90,12 @@ func (s *Service) stage(hold *storage.Hold) *staging { return &staging{service: 
 func (s *staging) Adder() storage.Putter { return s }
 
 // Add implements storage.Adder.
-func (s *staging) Add(ctx context.Context, codec uint64, data []byte) (protocol.CID, error) {
-	c, isNew, err := s.hold.AddNew(ctx, codec, data)
+func (s *staging) Add(ctx context.Context, codec uint64, data []byte) (c protocol.CID, err error) {
+	var isNew bool
+	err = s.service.replicas.Space.OverTrash(ctx, func() (err error) {
+		c, isNew, err = s.hold.AddNew(ctx, codec, data)
+		return err
+	})
 	if err == nil && isNew {
 		s.record(c)
 	}
@@ -100,7 +104,11 @@ func (s *staging) Add(ctx context.Context, codec uint64, data []byte) (protocol.
 
 // Put implements storage.Putter.
 func (s *staging) Put(ctx context.Context, c protocol.CID, data []byte) error {
-	isNew, err := s.hold.PutNew(ctx, c, data)
+	var isNew bool
+	err := s.service.replicas.Space.OverTrash(ctx, func() (err error) {
+		isNew, err = s.hold.PutNew(ctx, c, data)
+		return err
+	})
 	if err == nil && isNew {
 		s.record(c)
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/meshnode/meshnode/internal/base/fanout"
 	"github.com/meshnode/meshnode/internal/core/data/pins"
 	"github.com/meshnode/meshnode/internal/core/data/replica"
+	"github.com/meshnode/meshnode/internal/core/data/trash"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -206,10 +207,10 @@ func (s *Service) ExpirePins(ctx context.Context) error {
 func (s *Service) PinDeleted(name protocol.EntryName) {
 	text, _, _ := strings.Cut(name.Key, "/")
 	root, err := protocol.ParseCID(text)
-	if err == nil {
-		err = s.replicas.Leases.EndPin(root)
+	if err != nil { // a directory or a link in the trash
+		return
 	}
-	if err != nil {
+	if err := s.replicas.Leases.EndPin(root); err != nil {
 		s.log.Warn("failed to end the lease of unpinned content", "cid", text, "error", err)
 	}
 }
@@ -221,7 +222,13 @@ func (s *Service) HandedOver(e *protocol.Entry) {
 		return
 	}
 	pin, ok := pins.Decode(e)
-	if _, absent := s.store.Size(s.group.Context(), pin.CID); !ok || pin.Spread || absent != nil {
+	if item, inTrash := trash.Decode(e, s.cluster.Clock.Now()); inTrash {
+		pin, ok = pins.Pin{CID: item.Info.CID, Spread: item.Info.Spread}, item.Info.CID.Defined()
+	}
+	if !ok || pin.Spread {
+		return
+	}
+	if _, absent := s.store.Size(s.group.Context(), pin.CID); absent != nil {
 		return
 	}
 	if err := s.replicas.Leases.TakeForPin(pin.CID); err != nil {

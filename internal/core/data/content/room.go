@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"path/filepath"
 	"strings"
 
@@ -71,10 +72,10 @@ func (s *Service) surelyFits(size int64, copies int) bool {
 	return free[s.cluster.ID()]/2 >= size && roomy >= min(copies, len(storing))
 }
 
-// MakeRoom evicts this node's cache unless there is room for so many more bytes.
+// MakeRoom evicts this node's cache, and then its trash, unless there is room for so many more bytes.
 func (s *Service) MakeRoom(ctx context.Context, size int64) {
 	if s.store.Space().Spare < size {
-		s.replicas.Space.Reclaim(ctx, s.cluster.ID())
+		s.replicas.Space.ReclaimSize(ctx, size, s.cluster.ID())
 	}
 }
 
@@ -93,8 +94,9 @@ func (u *Upload) arrange(ctx context.Context, size, stored int64) error {
 		s.MakeRoom(ctx, size-stored)
 	}
 	unsupported := s.CheckSpread(ctx)
+	var trash map[peer.ID]int64 // that the nodes drop as the pieces arrive
 	for reclaimed := false; ; reclaimed = true {
-		r := measure(s.cluster.Space(ctx), size, u.copies, map[peer.ID]int64{self: stored})
+		r := measure(withFreed(s.cluster.Space(ctx), trash), size, u.copies, map[peer.ID]int64{self: stored})
 		local := s.store.FreeDisk()+stored >= size
 		fitsSpread := r.wanted > 0 && r.spread >= r.wanted
 		fitsWhole := local && r.whole >= r.wanted
@@ -108,8 +110,19 @@ func (u *Upload) arrange(ctx context.Context, size, stored int64) error {
 		case reclaimed:
 			return cmp.Or(ctx.Err(), noRoom(size, r, unsupported))
 		}
-		s.replicas.Space.Reclaim(ctx, s.cluster.Alive()...)
+		trash = s.replicas.Space.ReclaimSize(ctx, size, s.cluster.Alive()...)
 	}
+}
+
+// withFreed returns the space of some nodes once they have freed so many bytes each.
+func withFreed(space map[peer.ID]protocol.StoreSpace, freed map[peer.ID]int64) map[peer.ID]protocol.StoreSpace {
+	space = maps.Clone(space)
+	for id, s := range space {
+		s.Free += freed[id]
+		s.Spare += freed[id]
+		space[id] = s
+	}
+	return space
 }
 
 func (u *Upload) prefersSpread(size int64) bool {

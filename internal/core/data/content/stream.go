@@ -62,7 +62,11 @@ func (w *segmentStream) Add(ctx context.Context, codec uint64, data []byte) (pro
 	if w.spread && w.size == 0 {
 		w.makeRoom()
 	}
-	c, err := w.leaves.Add(ctx, codec, data)
+	var c protocol.CID
+	err := w.s.replicas.Space.OverTrash(ctx, func() (err error) {
+		c, err = w.leaves.Add(ctx, codec, data)
+		return err
+	})
 	if err != nil {
 		return "", err
 	}
@@ -116,7 +120,7 @@ func (w *segmentStream) makeRoom() {
 	short := func() bool { return w.s.store.Space().Spare < windowSegments*storage.SegmentSize(w.size) }
 	if w.outOfRoom = short(); w.outOfRoom {
 		w.placing.wait() // failures cancel ctx
-		w.s.replicas.Space.Reclaim(w.ctx, w.s.cluster.ID())
+		w.s.replicas.Space.ReclaimSize(w.ctx, windowSegments*storage.SegmentSize(w.size), w.s.cluster.ID())
 		w.outOfRoom = short()
 		w.evicted = true
 	}

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/meshnode/meshnode/internal/core/data/pins"
+	"github.com/meshnode/meshnode/internal/core/data/trash"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage"
 )
@@ -12,8 +13,8 @@ const (
 	// backupAge is how long a tombstone of the namespace or of a user's pin is kept at least, even if
 	// every member has seen it. A node restored from an older backup may bring deleted names back.
 	backupAge = 90 * 24 * time.Hour
-	// forgetAfter is how long memos, locks and the tombstones of files' pins are kept. The tree
-	// removes such a pin again if it returns, because no file needs it.
+	// forgetAfter is how long memos, locks, the entries of the trash and the tombstones of files' pins
+	// are kept. The tree removes such a pin again if it returns, because no file needs it.
 	forgetAfter = 30 * 24 * time.Hour
 	// expireEvery is how often expired entries are dropped.
 	expireEvery = time.Hour
@@ -28,7 +29,7 @@ func (r *localReplica) expired(entry *protocol.Entry) bool {
 		return entry.Deleted && entry.Stamp.At < r.coverage.horizon()
 	}
 
-	isPin := entry.Space == protocol.SpacePins && !entry.Deleted
+	isPin := entry.Space == protocol.SpacePins && !entry.Deleted && !trash.IsItem(entry.EntryName)
 	if isPin || entry.Stamp.At >= r.cfg.Clock().Add(-forgetAfter).UnixMicro() {
 		return false
 	}

@@ -12,6 +12,8 @@
 //     created again (orphans.go).
 //   - Concurrent versions are never discarded. They appear as conflict files.
 //
+// A removal or an overwrite puts the old version into the trash before it unpins that (trash.go).
+//
 // Operations on several names, such as moving a directory, are not atomic.
 //
 // Create a [Tree] with [New] and call [Tree.Run] once for the background repairs. All methods are

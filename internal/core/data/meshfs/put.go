@@ -206,7 +206,7 @@ func (p *upload) link(ctx context.Context, info api.FileInfo) error {
 	case e.Info.Kind == api.KindLink && e.Info.Target == info.Target:
 		return nil
 	case e.Info.Kind == api.KindFolder:
-		if err := p.t.remove(ctx, e, false); err != nil {
+		if err := (removal{Tree: p.t, permanent: true}).remove(ctx, e); err != nil {
 			return err
 		}
 	}

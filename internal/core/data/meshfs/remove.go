@@ -25,8 +25,27 @@ const (
 	maxRaces = 20
 )
 
-// Remove removes a file, a link or an empty directory. With all, it also removes a directory's contents.
+// removal is one call of Remove or RemovePermanently.
+type removal struct {
+	*Tree
+	all       bool // it includes the contents of a directory
+	permanent bool
+	// These are as in trash.Item.
+	began time.Time
+	root  string
+}
+
+// Remove moves a file, a link or an empty directory to the trash. With all, it includes a directory's contents.
 func (t *Tree) Remove(ctx context.Context, name string, all bool) error {
+	return removal{Tree: t, all: all}.run(ctx, name)
+}
+
+// RemovePermanently is like Remove, but skips the trash.
+func (t *Tree) RemovePermanently(ctx context.Context, name string, all bool) error {
+	return removal{Tree: t, all: all, permanent: true}.run(ctx, name)
+}
+
+func (r removal) run(ctx context.Context, name string) error {
 	clean, err := namespace.Clean(name)
 	if err != nil {
 		return err
@@ -34,14 +53,77 @@ func (t *Tree) Remove(ctx context.Context, name string, all bool) error {
 	if clean == "/" {
 		return fmt.Errorf("%w: / cannot be removed", api.ErrInput)
 	}
-	e, err := t.lookup(ctx, clean)
-	if err == nil {
-		err = t.remove(ctx, e, all)
+	e, err := r.lookup(ctx, clean)
+	r.began = r.cfg.Clock()
+	if r.all && e.Info.Kind == api.KindFolder {
+		r.root = clean
 	}
 	if err == nil {
-		t.touchParent(ctx, clean)
+		err = r.remove(ctx, e)
+	}
+	if err == nil {
+		r.touchParent(ctx, clean)
 	}
 	return pathError("remove", clean, err)
+}
+
+// remove removes e, or whatever replaces it in the meantime.
+func (r removal) remove(ctx context.Context, e namespace.Entry) (err error) {
+	for range maxRaces {
+		if e.Info.Kind == api.KindFolder {
+			err = r.removeDir(ctx, e)
+		} else {
+			err = r.discard(ctx, e)
+		}
+		if !errors.Is(err, api.ErrChanged) {
+			return err
+		}
+		if e, err = r.lookup(ctx, e.Info.Path); err != nil {
+			return err
+		}
+	}
+	return api.ErrChanged
+}
+
+// discard removes one entry. It writes to the trash first, so that an interruption loses nothing.
+func (r removal) discard(ctx context.Context, e namespace.Entry) error {
+	if !r.permanent {
+		item := itemOf(e, r.began)
+		item.Root = r.root
+		if err := r.addToTrash(ctx, item); err != nil {
+			return fmt.Errorf("moving it to the trash: %w", err)
+		}
+	}
+	return r.forget(ctx, e, false)
+}
+
+func (r removal) removeDir(ctx context.Context, dir namespace.Entry) error {
+	if err := r.empty(ctx, dir.Key); err != nil {
+		return err
+	}
+	if err := r.discard(ctx, dir); err != nil {
+		return err
+	}
+	// A concurrent write may have found the directory still in place; see saveAll.
+	err := r.empty(ctx, dir.Key)
+	if errors.Is(err, api.ErrNotEmpty) {
+		return cmp.Or(ignore(r.create(ctx, dir.Info, nil), fs.ErrExist), err)
+	}
+	return err
+}
+
+// empty removes the contents of a directory. Without all, it fails with api.ErrNotEmpty if there are any.
+func (r removal) empty(ctx context.Context, dir string) error {
+	children, err := r.children(ctx, dir)
+	if err != nil {
+		return err
+	}
+	if len(children) > 0 && !r.all {
+		return api.ErrNotEmpty
+	}
+	return fanout.Do(ctx, parallelNames, children, func(ctx context.Context, e namespace.Entry) error {
+		return pathError("remove", e.Info.Path, ignore(r.remove(ctx, e), fs.ErrNotExist))
+	})
 }
 
 // touchParent updates the time of the directory from which a name was removed. The removal stands even
@@ -50,53 +132,6 @@ func (t *Tree) touchParent(ctx context.Context, clean string) {
 	if err := t.touch(ctx, path.Dir(clean)); err != nil && !notADir(err) {
 		t.cfg.Logger.Debug("failed to update the time of a folder", "path", path.Dir(clean), "error", err)
 	}
-}
-
-// remove removes e, or whatever replaces it in the meantime.
-func (t *Tree) remove(ctx context.Context, e namespace.Entry, all bool) (err error) {
-	for range maxRaces {
-		if e.Info.Kind == api.KindFolder {
-			err = t.removeDir(ctx, e, all)
-		} else {
-			err = t.forget(ctx, e, false)
-		}
-		if !errors.Is(err, api.ErrChanged) {
-			return err
-		}
-		if e, err = t.lookup(ctx, e.Info.Path); err != nil {
-			return err
-		}
-	}
-	return api.ErrChanged
-}
-
-func (t *Tree) removeDir(ctx context.Context, dir namespace.Entry, all bool) error {
-	if err := t.empty(ctx, dir.Key, all); err != nil {
-		return err
-	}
-	if err := t.forget(ctx, dir, false); err != nil {
-		return err
-	}
-	// A concurrent write may have found the directory still in place; see saveAll.
-	err := t.empty(ctx, dir.Key, all)
-	if errors.Is(err, api.ErrNotEmpty) {
-		return cmp.Or(ignore(t.create(ctx, dir.Info, nil), fs.ErrExist), err)
-	}
-	return err
-}
-
-// empty removes the contents of a directory. Without all, it fails with api.ErrNotEmpty if there are any.
-func (t *Tree) empty(ctx context.Context, dir string, all bool) error {
-	children, err := t.children(ctx, dir)
-	if err != nil {
-		return err
-	}
-	if len(children) > 0 && !all {
-		return api.ErrNotEmpty
-	}
-	return fanout.Do(ctx, parallelNames, children, func(ctx context.Context, e namespace.Entry) error {
-		return pathError("remove", e.Info.Path, ignore(t.remove(ctx, e, true), fs.ErrNotExist))
-	})
 }
 
 // forget removes the versions that e stands for, and no later ones. It fails with fs.ErrNotExist if

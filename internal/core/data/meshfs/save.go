@@ -107,7 +107,9 @@ func (t *Tree) saveOne(ctx context.Context, s *save) (err error) {
 		}
 	}
 	attempted := false
-	err = t.update(ctx, key, func(state protocol.FileState, a namespace.Author) (protocol.FileState, error) {
+	var earlier []namespace.Entry // what the path showed in each attempt
+	trashEarlier := func(state protocol.FileState) { t.trashReplaced(ctx, earlier, state, s.Info) }
+	err = t.updateThen(ctx, key, func(state protocol.FileState, a namespace.Author) (protocol.FileState, error) {
 		next, err := s.Apply(state, a)
 		if err != nil && isFile && needs(state, s.pin()) {
 			err = api.ErrMaybe // an earlier attempt took effect next to another write
@@ -125,8 +127,11 @@ func (t *Tree) saveOne(ctx context.Context, s *save) (err error) {
 			s.entry = after[i] // the path has become a directory
 		}
 		s.listed = !s.replaced || len(after) != len(conflicts)
+		if before != nil {
+			earlier = append(earlier, *before)
+		}
 		return next, nil
-	})
+	}, trashEarlier)
 	if err != nil {
 		if isFile && !attempted { // otherwise the name may still appear, and need its content
 			t.unpin(ctx, s.pin())
@@ -135,6 +140,7 @@ func (t *Tree) saveOne(ctx context.Context, s *save) (err error) {
 	}
 	s.done = true
 	if s.Shown != nil && s.BeganFrom(s.Shown) {
+		t.trashReplaced(ctx, []namespace.Entry{*s.Shown}, protocol.FileState{}, s.Info)
 		return ignore(t.forget(ctx, *s.Shown, false), fs.ErrNotExist)
 	}
 	return nil

@@ -12,6 +12,7 @@ import (
 	"github.com/meshnode/meshnode/internal/core/data/content"
 	"github.com/meshnode/meshnode/internal/core/data/entries"
 	"github.com/meshnode/meshnode/internal/core/data/replica"
+	"github.com/meshnode/meshnode/internal/core/data/trash"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage"
 )
@@ -51,10 +52,11 @@ type Config struct {
 
 // Tree is a node's access to the shared tree.
 type Tree struct {
-	cfg     Config
-	chains  dotCache // the last dot issued for each path; never stored
-	orphans *orphanRepair
-	pins    *pinRepair
+	cfg      Config
+	chains   dotCache // the last dot issued for each path; never stored
+	versions trash.Versions
+	orphans  *orphanRepair
+	pins     *pinRepair
 }
 
 // New returns a Tree. It starts nothing.

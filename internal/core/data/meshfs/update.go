@@ -23,6 +23,11 @@ type decision func(protocol.FileState, namespace.Author) (protocol.FileState, er
 
 // update applies a decision to the state of a path, then unpins the versions that are gone.
 func (t *Tree) update(ctx context.Context, key string, decide decision) error {
+	return t.updateThen(ctx, key, decide, func(protocol.FileState) {})
+}
+
+// updateThen is like update. If it has written a state, it passes that to written before it unpins anything.
+func (t *Tree) updateThen(ctx context.Context, key string, decide decision, written func(protocol.FileState)) error {
 	var seen []protocol.FileVersion
 	result, err := t.cfg.Entries.Change(ctx, entryName(key), func(current *protocol.Entry) (*protocol.Entry, error) {
 		state := current.FileState()
@@ -43,6 +48,7 @@ func (t *Tree) update(ctx context.Context, key string, decide decision) error {
 	case err != nil:
 		return ignore(err, errUnchanged)
 	}
+	written(result.FileState())
 	t.unpinGone(ctx, key, seen, result.FileState())
 	return nil
 }

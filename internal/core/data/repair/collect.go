@@ -69,7 +69,7 @@ type CollectorConfig struct {
 	NamedSpread func(context.Context) ([]protocol.CID, error)
 }
 
-// Collector removes the blocks that no pin, file, job, lease or reader keeps.
+// Collector removes the blocks that no pin, file, job, lease, reader or item of the trash keeps.
 type Collector struct {
 	// Envs is nil unless a feature sets it before the node starts.
 	Envs Envs
@@ -84,11 +84,13 @@ type Collector struct {
 
 	evicting     lifetime.Turn // held throughout Evict
 	lastEviction eviction      // guarded by evicting
+	trash        trashCutoff
 }
 
 // NewCollector returns a Collector and registers its RPC handlers. It starts nothing.
 func NewCollector(cfg CollectorConfig) *Collector {
 	c := &Collector{cfg: cfg, full: make(chan struct{}, 1)}
+	cfg.Replicas.Space.DropTrash = c.dropSomeTrash
 	rpc.Handle(cfg.Cluster.Wire, replica.ReclaimCall, c.reclaim)
 	rpc.Handle(cfg.Cluster.Wire, usageCall, func(ctx context.Context, _ peer.ID, _ *usageRequest) (*usageAnswer, error) {
 		usage, err := c.localUsage(ctx)
@@ -229,9 +231,15 @@ func (c *Collector) reviewPieces(ctx context.Context) error {
 // fileRoots returns the whole content that pins and the shared tree need on this node, and the leased
 // content whose pins may still be on their way.
 func (c *Collector) fileRoots(ctx context.Context, o storage.CollectOptions) (files, awaited []protocol.CID, err error) {
-	pinned, err := localPins(ctx, c.cfg.Config)
+	stored, err := storedPins(ctx, c.cfg.Config)
 	if err != nil {
 		return nil, nil, err
+	}
+	pinned := map[protocol.CID]int{}
+	for root, state := range c.trash.count(stored) {
+		if state.copies > 0 {
+			pinned[root] = state.copies
+		}
 	}
 	if o.All {
 		c.dropStalePins(ctx, pinned)
@@ -261,7 +269,7 @@ func (c *Collector) isPinReplica(root protocol.CID, members []peer.ID) bool {
 func (c *Collector) dropStalePins(ctx context.Context, pinned map[protocol.CID]int) {
 	members := c.cfg.Cluster.Storing()
 	roots := slices.DeleteFunc(slices.Collect(maps.Keys(pinned)), func(root protocol.CID) bool { return c.isPinReplica(root, members) })
-	remote, err := remotePins(ctx, c.cfg.Config, roots)
+	remote, err := c.keepingPins(ctx, roots)
 	if err != nil {
 		c.cfg.Logger.Debug("failed to list pins; keeping their content", "error", err)
 		return
@@ -318,7 +326,7 @@ func (c *Collector) judgeLeases(ctx context.Context, began map[protocol.CID]time
 	roots := slices.Sorted(maps.Keys(began))
 	writes := c.cfg.Replicas.Writes.States(ctx, roots) // first, because a write ends after its pin
 	awayBefore := c.pinsMayBeAway()
-	remote, err := remotePins(ctx, c.cfg.Config, roots)
+	remote, err := c.keepingPins(ctx, roots)
 	if err != nil {
 		return leaseVerdicts{needed: roots}
 	}
@@ -361,56 +369,4 @@ func (c *Collector) pinsMayBeAway() bool {
 	}
 	live := cluster.Storing()
 	return slices.ContainsFunc(cluster.Stores().Stationary, func(id peer.ID) bool { return !slices.Contains(live, id) })
-}
-
-// pinState summarizes the pins of a root.
-type pinState struct {
-	copies int       // the whole copies that the pins in effect ask for
-	spread int       // the same for those that are spread
-	ended  time.Time // when a pin was last deleted or expired
-	began  time.Time // when the earliest pin in effect was written
-}
-
-// remotePins returns the state of the roots' pins in the region.
-func remotePins(ctx context.Context, cfg Config, roots []protocol.CID) (map[protocol.CID]pinState, error) {
-	prefixes := []string{""}
-	if len(roots) <= maxPinLookups {
-		prefixes = nil
-		for _, root := range roots {
-			prefixes = append(prefixes, root.String()+"/")
-		}
-	}
-	states, now := map[protocol.CID]pinState{}, cfg.Cluster.Clock.Now()
-	for _, prefix := range prefixes {
-		all, err := cfg.Entries.List(ctx, protocol.SpacePins, prefix)
-		if err != nil {
-			return nil, err
-		}
-		for key, e := range all {
-			text, _, _ := strings.Cut(key, "/")
-			root, err := protocol.ParseCID(text)
-			if err != nil {
-				continue
-			}
-			state := states[root]
-			p, ok := pins.Decode(e)
-			if !ok {
-				p.Until = time.UnixMicro(e.Stamp.At)
-			}
-			live := ok && !p.Expired(now)
-			if live && (state.began.IsZero() || p.At.Before(state.began)) {
-				state.began = p.At
-			}
-			switch {
-			case live && p.Spread:
-				state.spread = max(state.spread, p.Copies)
-			case live:
-				state.copies = max(state.copies, p.Copies)
-			case p.Until.After(state.ended):
-				state.ended = p.Until
-			}
-			states[root] = state
-		}
-	}
-	return states, nil
 }

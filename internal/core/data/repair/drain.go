@@ -52,6 +52,8 @@ type Worker interface {
 // Entries is the replicated store of names, keys and pins.
 type Entries interface {
 	Count() int
+	// Changes grows whenever this node stores an entry.
+	Changes() uint64
 	List(ctx context.Context, space protocol.Space, prefix string) (map[string]*protocol.Entry, error)
 	// HandAll returns when other nodes have every entry of this one.
 	HandAll(ctx context.Context) error

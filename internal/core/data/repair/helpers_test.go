@@ -205,6 +205,7 @@ func (r *region) List(_ context.Context, _ protocol.Space, prefix string) (map[s
 func (r *region) Receipts(context.Context, protocol.CID) replica.Receipts { return nil }
 func (r *region) SyncLedger(context.Context, protocol.CID)                {}
 func (r *region) Count() int                                              { return 0 }
+func (r *region) Changes() uint64                                         { return 0 }
 func (r *region) HandAll(ctx context.Context) error                       { return r.handAll(ctx) }
 
 // ledgers has the receipts of the results that a job currently needs.

@@ -37,7 +37,10 @@ func (c *Collector) Evict(ctx context.Context) (freed bool) {
 		more, _ := c.collectAndLog(ctx, storage.CollectOptions{All: true})
 		done.Blocks += more.Blocks
 	}
-	c.lastEviction = eviction{ended: time.Now(), took: time.Since(began), freed: done.Blocks > 0}
+	free := c.cfg.Store.FreeDisk()
+	c.makeRoom(ctx, 0)
+	c.lastEviction = eviction{ended: time.Now(), took: time.Since(began)}
+	c.lastEviction.freed = done.Blocks > 0 || c.cfg.Store.FreeDisk() > free
 	return c.lastEviction.freed
 }
 
@@ -64,19 +67,21 @@ func (c *Collector) restLeft(ctx context.Context) time.Duration {
 	return fullRestFactor*c.lastEviction.took - time.Since(c.lastEviction.ended)
 }
 
-func (c *Collector) reclaim(ctx context.Context, _ peer.ID, q *replica.Reclaim) (*protocol.PlainAnswer, error) {
+func (c *Collector) reclaim(ctx context.Context, _ peer.ID, q *replica.Reclaim) (*replica.Reclaimed, error) {
+	answer := &replica.Reclaimed{}
 	remove := func(shed map[protocol.CID]bool) error {
 		_, err := c.collect(ctx, storage.CollectOptions{All: true}, q.Job, shed)
 		if err == nil && c.yieldEnvs() {
 			_, err = c.collect(ctx, storage.CollectOptions{All: true}, q.Job, shed)
 		}
+		answer.Trash = c.makeRoom(ctx, q.Need)
 		return err
 	}
 	if !q.Job.Defined() {
-		return &protocol.PlainAnswer{}, remove(nil)
+		return answer, remove(nil)
 	}
 	list := func() ([]scheduler.Item, error) { return c.sheddable(ctx, q) }
-	return &protocol.PlainAnswer{}, c.cfg.Replicas.Shedder.Shed(ctx, q.Job, list, remove)
+	return answer, c.cfg.Replicas.Shedder.Shed(ctx, q.Job, list, remove)
 }
 
 // sheddable returns the copies that a job may give up. Once it has ended, it has no task to make room for.

@@ -125,7 +125,7 @@ func (l *Loop) dropSurplus(ctx context.Context, s *scheduler.Survey) {
 // wantedCopies returns the copies that the pieces of some roots need. It leaves out the roots for which that
 // is in doubt; see replica.Segments.Review. Unconfirmed holds the roots whose writes were abandoned.
 func (c *Collector) wantedCopies(ctx context.Context, roots []protocol.CID, unconfirmed map[protocol.CID]bool) map[protocol.CID]int {
-	states, err := remotePins(ctx, c.cfg.Config, roots)
+	states, err := c.keepingPins(ctx, roots)
 	open := map[protocol.CID]bool{}
 	if err == nil {
 		err = c.cfg.Store.LeasesUnder(lease.OpenPrefix, func(l storage.Lease) error {

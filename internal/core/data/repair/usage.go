@@ -60,6 +60,8 @@ func (c *Collector) Usage(ctx context.Context) []api.StoreUsage {
 // owners holds what each kind of owner keeps on this node.
 type owners struct {
 	files, held, writes storage.Kept
+	trash               storage.Kept
+	inTrash             map[protocol.CID]bool // the roots that only the trash keeps
 	jobs                map[protocol.CID]*storage.Kept
 }
 
@@ -68,6 +70,13 @@ func (o *owners) job(id protocol.CID) *storage.Kept {
 		o.jobs[id] = &storage.Kept{}
 	}
 	return o.jobs[id]
+}
+
+func (o *owners) ofFile(root protocol.CID) *storage.Kept {
+	if o.inTrash[root] {
+		return &o.trash
+	}
+	return &o.files
 }
 
 // localUsage measures this node's store. Caches are what a collection with All would remove, but for readers
@@ -86,7 +95,7 @@ func (c *Collector) localUsage(ctx context.Context) (api.StoreUsage, error) {
 	for _, id := range jobs {
 		order = append(order, *o.jobs[id])
 	}
-	m, err := c.cfg.Store.Measure(ctx, append(order, o.writes, storage.Kept{Roots: c.envRoots()}))
+	m, err := c.cfg.Store.Measure(ctx, append(order, o.writes, storage.Kept{Roots: c.envRoots()}, o.trash))
 	if err != nil {
 		return api.StoreUsage{}, err
 	}
@@ -97,6 +106,7 @@ func (c *Collector) localUsage(ctx context.Context) (api.StoreUsage, error) {
 	}
 	u.StoredEnvs = m.Owned[len(order)+1]
 	u.Caches += u.StoredEnvs
+	u.Trash = m.Owned[len(order)+2]
 	if c.Envs != nil {
 		u.Envs, _ = c.Envs.Size() // an unreadable cache must not hide the store's figures
 	}
@@ -116,7 +126,18 @@ func (c *Collector) owners(ctx context.Context) (*owners, error) {
 	if err != nil {
 		return nil, err
 	}
-	o := &owners{files: storage.Kept{Roots: files}, writes: storage.Kept{Roots: awaited}, jobs: map[protocol.CID]*storage.Kept{}}
+	o := &owners{writes: storage.Kept{Roots: awaited}, jobs: map[protocol.CID]*storage.Kept{}, inTrash: map[protocol.CID]bool{}}
+	items, err := c.heldTrash(ctx)
+	if err != nil {
+		return nil, err
+	}
+	for _, item := range items {
+		o.inTrash[item.Info.CID] = true
+	}
+	for _, root := range files {
+		kept := o.ofFile(root)
+		kept.Roots = append(kept.Roots, root)
+	}
 	jobs, err := c.cfg.Jobs.IDs()
 	if err != nil {
 		return nil, err
@@ -150,7 +171,7 @@ func (o *owners) ofLease(name string) *storage.Kept {
 		return &o.held
 	case lease.OpenPrefix: // it has no name or pin that a user could remove
 		return &o.writes
-	case replica.JobLeasePrefix, replica.CheckpointLeasePrefix:
+	case replica.JobLeasePrefix, replica.CheckpointLeasePrefix, replica.ReportLeasePrefix:
 		text, _, _ := strings.Cut(rest, "/")
 		if job, err := protocol.ParseCID(text); err == nil {
 			return o.job(job)
@@ -162,7 +183,7 @@ func (o *owners) ofLease(name string) *storage.Kept {
 func (o *owners) addPiece(item scheduler.Item) {
 	kept := &o.writes
 	if item.Primary {
-		kept = &o.files
+		kept = o.ofFile(item.Owner)
 	} else if replica.ForJob(item) {
 		kept = o.job(item.Owner)
 	}

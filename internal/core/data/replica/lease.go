@@ -34,6 +34,7 @@ const (
 // which share content each have a lease on it.
 const (
 	JobLeasePrefix        = "job/"
+	ReportLeasePrefix     = "report/" // of a script's output during a restart
 	CheckpointLeasePrefix = "checkpoint/"
 )
 

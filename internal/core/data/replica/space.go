@@ -16,7 +16,7 @@ import (
 )
 
 // ReclaimCall makes a node remove at once the blocks that nothing keeps, as it does when it is full.
-var ReclaimCall = protocol.Call[Reclaim, protocol.PlainAnswer]{Number: 50, Name: "reclaim"}
+var ReclaimCall = protocol.Call[Reclaim, Reclaimed]{Number: 50, Name: "reclaim"}
 
 // Reclaim is the request of ReclaimCall. Earlier releases ignore its fields.
 type Reclaim struct {
@@ -24,14 +24,30 @@ type Reclaim struct {
 	// Shedder.Shed.
 	Job    protocol.CID `cbor:"1,keyasint,omitzero"`
 	Inputs bool         `cbor:"2,keyasint,omitempty"`
+	// Need is the size of a write for which the node also drops its trash, if that makes it fit.
+	Need int64 `cbor:"3,keyasint,omitempty"`
 }
 
 // Bounded implements protocol.Question.
-func (Reclaim) Bounded() bool { return true }
+func (q Reclaim) Bounded() bool { return q.Need >= 0 && q.Need <= protocol.MaxBytes }
 
-// Space makes room in the stores of this node and of others. It removes only what nothing keeps, or what
-// another node has confirmed. It is safe for concurrent use.
+// Reclaimed is the response of ReclaimCall.
+type Reclaimed struct {
+	protocol.Answerer
+	// Trash is about how many bytes of trash the node still has, if the need does not fit.
+	Trash int64 `cbor:"40,keyasint,omitempty"`
+}
+
+// Bounded implements protocol.Answer.
+func (a Reclaimed) Bounded() bool { return a.Trash >= 0 && a.Trash <= protocol.MaxBytes }
+
+// Space makes room in the stores of this node and of others. It removes only the trash, what nothing keeps, or
+// what another node has confirmed. It is safe for concurrent use.
 type Space struct {
+	// DropTrash, if set, drops some of this node's copies of the trash, and reports whether it has. For a copy of
+	// a known size, it does so only if that can then fit. It must be set before the node starts.
+	DropTrash func(ctx context.Context, copySize int64) bool
+
 	cluster *cluster.Cluster
 	store   *storage.Store
 	log     *slog.Logger
@@ -41,6 +57,44 @@ type Space struct {
 // Reclaim makes nodes evict their caches and their garbage. It is best effort.
 func (s *Space) Reclaim(ctx context.Context, nodes ...peer.ID) {
 	fanout.Each(len(nodes), nodes, func(_ int, id peer.ID) { s.reclaim(ctx, id, Reclaim{}) })
+}
+
+// ReclaimSize is like Reclaim for a write of a known size, for which each node drops its trash if that makes the whole
+// write fit there. It returns about how many bytes of trash the other nodes have.
+func (s *Space) ReclaimSize(ctx context.Context, size int64, nodes ...peer.ID) map[peer.ID]int64 {
+	left := make([]int64, len(nodes))
+	fanout.Each(len(nodes), nodes, func(i int, id peer.ID) { left[i] = s.reclaim(ctx, id, Reclaim{Need: min(size, protocol.MaxBytes)}) })
+	byNode := map[peer.ID]int64{}
+	for i, id := range nodes {
+		byNode[id] = left[i]
+	}
+	return byNode
+}
+
+// OverTrash is like WithRoom for a write whose blocks stay protected when it fails.
+func (s *Space) OverTrash(ctx context.Context, write func() error) error {
+	err := write()
+	if errors.Is(err, storage.ErrFull) && s.evict(ctx) {
+		err = write()
+	}
+	return s.dropTrashFor(ctx, err, write)
+}
+
+// dropTrashFor repeats a write that has ended with err, for as long as it finds no room and dropping trash may help.
+func (s *Space) dropTrashFor(ctx context.Context, err error, write func() error) error {
+	for errors.Is(err, storage.ErrFull) && s.DropTrash != nil && s.DropTrash(ctx, refusedCopy(err)) {
+		err = write()
+	}
+	return err
+}
+
+// refusedCopy returns the size of the copy that an error has refused, or 0 if the error names no size.
+func refusedCopy(err error) int64 {
+	var refusal interface{ CopySize() int64 }
+	if errors.As(err, &refusal) {
+		return refusal.CopySize()
+	}
+	return 0
 }
 
 // Evict is like Reclaim for this node alone, for a write that goes on waiting. It rests if it is called often.
@@ -63,14 +117,17 @@ func (s *Space) ReclaimFor(ctx context.Context, q Reclaim, nodes ...peer.ID) {
 	}
 }
 
-func (s *Space) reclaim(ctx context.Context, id peer.ID, q Reclaim) {
+func (s *Space) reclaim(ctx context.Context, id peer.ID, q Reclaim) (trash int64) {
 	wait := waitFor(s.cluster, id, inventoryWait)
 	if q.Job.Defined() { // the job fails if it does not wait long enough
 		wait = rpc.HoldWait
 	}
-	if _, err := rpc.Ask(ctx, s.cluster.Wire, id, ReclaimCall, &q, wait); err != nil {
+	a, err := rpc.Ask(ctx, s.cluster.Wire, id, ReclaimCall, &q, wait)
+	if err != nil {
 		s.log.Debug("failed to reclaim space", "node", id, "error", err)
+		return 0
 	}
+	return a.Trash
 }
 
 // RoomForCopies returns how many bytes of background copies the storing nodes can take in all.
@@ -98,9 +155,13 @@ func jobsOf(q *protocol.Hold) []protocol.CID {
 	return owners
 }
 
-// WithRoom calls write, and if that finds no room, calls it again after evicting caches. The blocks of a
-// write that fails must be unprotected when it returns, so that the eviction rolls it back.
+// WithRoom calls write, and if that finds no room, calls it again after evicting caches, and then the trash. The
+// blocks of a write that fails must be unprotected when it returns, so that the eviction rolls it back.
 func (s *Space) WithRoom(ctx context.Context, write func() error) error {
+	return s.dropTrashFor(ctx, s.overCaches(ctx, write), write)
+}
+
+func (s *Space) overCaches(ctx context.Context, write func() error) error {
 	_, before := s.store.Stats()
 	err := write()
 	if !errors.Is(err, storage.ErrFull) || !s.evict(ctx) {

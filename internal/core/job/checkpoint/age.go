@@ -18,13 +18,20 @@ type saveTimes struct {
 	runs map[*publisher]time.Time
 }
 
-func (t *saveTimes) note(p *publisher) {
+func (t *saveTimes) note(p *publisher, saved time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.runs == nil {
 		t.runs = map[*publisher]time.Time{}
 	}
-	t.runs[p] = time.Now()
+	t.runs[p] = saved
+}
+
+// of returns the zero time if the run has saved no checkpoint.
+func (t *saveTimes) of(p *publisher) time.Time {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.runs[p]
 }
 
 func (t *saveTimes) forget(p *publisher) {

@@ -69,7 +69,7 @@ func (l *lists) read(ctx context.Context, get dag.Getter, e fileset.Entry) error
 	}
 	var text strings.Builder
 	err := e.Extract(ctx, get, func(shellcmd.File) (io.WriteCloser, error) { return keepOpen{&text}, nil })
-	items := strings.FieldsFunc(text.String(), func(r rune) bool { return r == 0 })
+	items := splitNames(text.String())
 	switch e.Name {
 	case doubtsName:
 		l.doubts = items

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"time"
 
 	"github.com/meshnode/meshnode/internal/base/lifetime"
 	"github.com/meshnode/meshnode/internal/core/task"
@@ -64,7 +65,7 @@ func (p *publisher) publish(ctx context.Context, root protocol.CID) error {
 	if err := p.service.sendRecord(ctx, r, p.work.Manifest); err != nil {
 		return err
 	}
-	p.service.saves.note(p)
+	p.service.saves.note(p, time.Now())
 	return nil
 }
 

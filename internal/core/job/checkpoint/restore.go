@@ -17,6 +17,9 @@ import (
 
 // Restore implements task.Checkpoints.
 func (s *Service) Restore(ctx context.Context, w task.Work, to *workspace.Source, note func(string)) (task.Checkpointer, error) {
+	if earlier := w.Handover.Inherited(); earlier != nil {
+		return s.adopt(ctx, w, &earlier.Checkpoint, note), nil
+	}
 	v, err := s.restoreNewest(ctx, w, to, note)
 	switch {
 	case err != nil:
@@ -105,13 +108,21 @@ func (s *Service) fetchContent(ctx context.Context, job protocol.CID, m *protoco
 }
 
 // extract adds a rank's files of a local checkpoint to a source, and makes the rest the state of v.
-func (v *saver) extract(ctx context.Context, root protocol.CID, rank int, to *workspace.Source) (err error) {
+func (v *saver) extract(ctx context.Context, root protocol.CID, rank int, to *workspace.Source) error {
+	err := v.read(ctx, root, rank, to.Create, v.spool)
+	to.Removed = v.base.removedFor(rank)
+	v.restored = v.spool.size()
+	return cmp.Or(err, v.spool.failure())
+}
+
+// read passes a rank's files and the standard output of a local checkpoint on, and makes it the saved state of v.
+func (v *saver) read(ctx context.Context, root protocol.CID, rank int, files shellcmd.CreateFunc, stdout io.Writer) (err error) {
 	v.versions = versions{}
 	create := shellcmd.CreateFunc(func(f shellcmd.File) (io.WriteCloser, error) {
 		if f.Name == stdoutName {
-			return keepOpen{v.spool}, nil
+			return keepOpen{stdout}, nil
 		}
-		w, err := to.Create(f)
+		w, err := files(f)
 		if err != nil {
 			return nil, err
 		}
@@ -130,10 +141,8 @@ func (v *saver) extract(ctx context.Context, root protocol.CID, rank int, to *wo
 
 	v.saved.sort()
 	v.seen = v.saved
-	to.Removed = v.base.removedFor(rank)
-	v.restored = v.spool.size()
 	v.root = root
-	return cmp.Or(err, v.spool.failure())
+	return err
 }
 
 type keepOpen struct{ io.Writer }

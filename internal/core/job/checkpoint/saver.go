@@ -86,6 +86,9 @@ func (v *saver) Root() protocol.CID { return v.root }
 
 // Close implements task.Checkpointer.
 func (v *saver) Close() {
+	if run := v.publisher.work.Handover; run != nil {
+		run.Next.Checkpoint = v.describe()
+	}
 	v.unstage()
 	v.publisher.close()
 	v.spool.close()

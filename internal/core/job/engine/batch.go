@@ -10,7 +10,7 @@ import (
 
 // Dependencies returns the jobs that this node's actively coordinated jobs wait for.
 func (e *Engine) Dependencies(ctx context.Context) (jobs []protocol.CID) {
-	e.loop.do(ctx, func(time.Time) {
+	e.loop.Do(ctx, func(time.Time) {
 		for _, j := range e.loop.open.byID {
 			if j.coordinator.Acting() {
 				jobs = append(jobs, j.plan.After.Pending()...)
@@ -23,7 +23,7 @@ func (e *Engine) Dependencies(ctx context.Context) (jobs []protocol.CID) {
 // ObserveDependency passes the state of a job to the jobs that wait for it. The state is nil if no
 // live node knows the job.
 func (e *Engine) ObserveDependency(ctx context.Context, job protocol.CID, st *protocol.JobState) {
-	e.loop.do(ctx, func(now time.Time) {
+	e.loop.Do(ctx, func(now time.Time) {
 		for j := range e.loop.open.all() {
 			if !j.coordinator.Acting() { // it would keep an outcome that may become void, and not record it
 				continue
@@ -39,7 +39,7 @@ func (e *Engine) ObserveDependency(ctx context.Context, job protocol.CID, st *pr
 // Scripts returns the manifests of the open jobs of scripts that this node actively coordinates.
 func (e *Engine) Scripts(ctx context.Context) map[protocol.CID]*protocol.Manifest {
 	jobs := map[protocol.CID]*protocol.Manifest{}
-	e.loop.do(ctx, func(time.Time) {
+	e.loop.Do(ctx, func(time.Time) {
 		for id, j := range e.loop.open.byID {
 			if j.coordinator.Acting() && j.plan.Manifest.Traits().Scripts {
 				jobs[id] = j.plan.Manifest

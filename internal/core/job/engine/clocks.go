@@ -56,16 +56,16 @@ func (l *loop) observeHeartbeatClock(now time.Time, from peer.ID, theirs time.Ti
 func (l *loop) askTime(ctx context.Context, ids []peer.ID) {
 	l.Cluster.ProbeEach(ctx, ids, rpc.CallWait, func(id peer.ID, a *protocol.HeldAnswer) {
 		arrived := time.Now() // the loop may get to it much later
-		l.do(ctx, func(time.Time) { l.observeClock(arrived, id, a.Clock) })
+		l.Do(ctx, func(time.Time) { l.observeClock(arrived, id, a.Clock) })
 	})
 }
 
 // SampleClocks asks members for the time, and returns how the known clocks differ from this one.
 func (e *Engine) SampleClocks(ctx context.Context, ids []peer.ID) (readings []time.Duration) {
 	ids = ids[:min(len(ids), maxClockSample)]
-	e.loop.post(ctx, func(time.Time) { e.loop.clock.SetPeers(len(ids)) })
+	e.loop.Post(ctx, func(time.Time) { e.loop.clock.SetPeers(len(ids)) })
 	e.loop.askTime(ctx, ids)
-	e.loop.do(context.WithoutCancel(ctx), func(now time.Time) { readings = e.loop.clock.Readings(now) })
+	e.loop.Do(context.WithoutCancel(ctx), func(now time.Time) { readings = e.loop.clock.Readings(now) })
 	return readings
 }
 

@@ -21,7 +21,7 @@ func (l *loop) perform(now time.Time, effects []scheduler.Effect) {
 		case scheduler.Send:
 			l.send(e.To, e.Message)
 		case scheduler.Start:
-			l.spans.start(now, e)
+			l.spans.start(now, e, nil)
 		case scheduler.Fetch:
 			if j := l.jobs[e.Job]; j != nil {
 				l.spans.executor.Prefetch(j.plan.Manifest, e)

@@ -106,7 +106,7 @@ func New(cfg Config) (*Engine, error) {
 	ld := &loader{deps: d, loop: newLoop(d)}
 	e := &Engine{loader: ld, committer: &committer{ld}}
 	e.sweeper = &sweeper{loader: ld, sampleClocks: e.SampleClocks, resumed: make(chan struct{})}
-	cfg.Cluster.OnCapabilities(func(ctx context.Context) { e.loop.post(ctx, e.loop.refresh) })
+	cfg.Cluster.OnCapabilities(func(ctx context.Context) { e.loop.Post(ctx, e.loop.refresh) })
 	e.register(cfg.Cluster.Wire)
 	return e, nil
 }
@@ -135,7 +135,7 @@ func (e *Engine) AwaitResumed(ctx context.Context) error {
 
 // Load returns the number of running tasks and calls, and of queued tasks.
 func (e *Engine) Load(ctx context.Context) (running, queued int) {
-	e.loop.do(ctx, func(time.Time) {
+	e.loop.Do(ctx, func(time.Time) {
 		running, queued = e.loop.load()
 		running += e.loop.worker.Yielded() + e.loop.worker.Lent() // peers need not know of these, but a pause waits for them
 	})

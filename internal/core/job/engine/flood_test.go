@@ -8,35 +8,11 @@ import (
 	"time"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/base/eventqueue"
 	"github.com/meshnode/meshnode/internal/core/job/jobtest"
 	"github.com/meshnode/meshnode/internal/core/net/rpc"
 	"github.com/meshnode/meshnode/protocol"
 )
-
-func TestEachPeerHasItsOwnQuota(t *testing.T) {
-	l := newEventQueue()
-	canceled, cancel := context.WithCancel(t.Context())
-	cancel()
-	handled := 0
-	handle := func(time.Time) { handled++ }
-	for i := range maxPeerEvents {
-		if !l.postFrom(t.Context(), "flooder", handle) {
-			t.Fatalf("message %d was not queued", i)
-		}
-	}
-	if l.postFrom(canceled, "flooder", handle) {
-		t.Fatal("a message beyond the quota was queued")
-	}
-	if !l.postFrom(t.Context(), "other", handle) {
-		t.Fatal("another peer's message was not queued")
-	}
-	for len(l.events) > 0 {
-		(<-l.events)(time.Time{})
-	}
-	if handled != maxPeerEvents+1 || !l.postFrom(t.Context(), "flooder", handle) {
-		t.Fatalf("handled %d messages, want %d and a free quota", handled, maxPeerEvents+1)
-	}
-}
 
 func liveHeap() int64 {
 	runtime.GC()
@@ -83,14 +59,14 @@ func TestFloodDoesNotDelayOtherPeers(t *testing.T) {
 	flooder, other := n.addPeer(protocol.RoleWork), n.addPeer(protocol.RoleWork)
 	busy, free := make(chan struct{}), make(chan struct{})
 	defer close(free)
-	n.loop.post(t.Context(), func(time.Time) { close(busy); <-free })
+	n.loop.Post(t.Context(), func(time.Time) { close(busy); <-free })
 	<-busy
 	flooder.flood(t, frames(&protocol.Ping{Boot: 1}))
-	await(t, "the flooder to block", func() bool { return n.received("ping") >= maxPeerEvents+rpc.MaxStreams })
+	await(t, "the flooder to block", func() bool { return n.received("ping") >= eventqueue.MaxPeerEvents+rpc.MaxStreams })
 	ack := &protocol.Ack{Job: jobtest.JobID(0)}
 	other.send(t, ack, ack)
 	await(t, "the other peer's messages", func() bool { return n.received("ack") == 2 })
-	if queued := len(n.loop.events); queued > maxPeerEvents+16 { // a few are not from the flooder
+	if queued := len(n.loop.Events()); queued > eventqueue.MaxPeerEvents+16 { // a few are not from the flooder
 		t.Errorf("%d events are queued", queued)
 	}
 }

@@ -175,7 +175,7 @@ func (e *Engine) storeReceipts(ctx context.Context, id protocol.CID, b ledger.Ba
 // ahead of the disk, or has dropped receipts.
 func (e *Engine) Vouched(ctx context.Context, id protocol.CID, results []protocol.CID) (vouched map[protocol.CID]bool) {
 	if e.manifest(id) != nil {
-		e.loop.do(ctx, func(time.Time) {
+		e.loop.Do(ctx, func(time.Time) {
 			if j := e.loop.jobs[id]; j != nil && len(j.unwritten) == 0 && !j.plan.Ledger.Overflowed() {
 				vouched = j.plan.Ledger.Vouched(results)
 			}

@@ -133,6 +133,7 @@ func (l *loop) setNodes(now time.Time, j *job) bool {
 	if l.Cluster.IsLocal(j.home) {
 		j.coordinator.SetMissing(l.members.missing)
 	}
+	j.coordinator.SetRestarts(l.members.restarts)
 	before := j.coordinator.Stewards()
 	l.perform(now, j.coordinator.SetNodes(now, l.Keys.Mark(j.plan, l.members.candidates(j))))
 	if slices.Equal(before, j.coordinator.Stewards()) {

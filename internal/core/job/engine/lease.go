@@ -31,7 +31,7 @@ func (e *Lease) Ask() (<-chan struct{}, error) {
 // Wanted implements calls.Lease. A process is never asked to exit.
 func (e *Lease) Wanted(idle bool) (wanted bool) {
 	s := e.slot
-	s.loop.do(s.loop.Group.Context(), func(now time.Time) { wanted = !s.immediate && s.loop.worker.LeaseWanted(now, s.id, idle) })
+	s.loop.Do(s.loop.Group.Context(), func(now time.Time) { wanted = !s.immediate && s.loop.worker.LeaseWanted(now, s.id, idle) })
 	return wanted
 }
 
@@ -40,7 +40,7 @@ func (e *Lease) Give() { e.slot.give((*scheduler.Worker).EndLease) }
 
 // Grant returns what the slot's lease holds, if it has one.
 func (s *Slot) Grant() (g task.Grant) {
-	s.loop.do(s.loop.Group.Context(), func(time.Time) { g.GPUs, g.Memory = s.loop.worker.Leased(s.id) })
+	s.loop.Do(s.loop.Group.Context(), func(time.Time) { g.GPUs, g.Memory = s.loop.worker.Leased(s.id) })
 	if !s.immediate { // a process cannot be retried
 		g.MemoryCeiling = s.loop.Cluster.Capabilities().Memory
 	}
@@ -68,5 +68,5 @@ type preemptibleRun struct {
 
 func (r preemptibleRun) GiveWay() {
 	l := r.loop
-	l.do(l.Group.Context(), func(now time.Time) { l.perform(now, l.worker.GiveWay(now, r.job, r.task)) })
+	l.Do(l.Group.Context(), func(now time.Time) { l.perform(now, l.worker.GiveWay(now, r.job, r.task)) })
 }

@@ -113,7 +113,7 @@ func (s *sweeper) expire(ctx context.Context, at time.Time) {
 			forgotten[entry.Job] = true
 		}
 	}
-	s.loop.do(ctx, func(now time.Time) {
+	s.loop.Do(ctx, func(now time.Time) {
 		for id, j := range s.loop.jobs {
 			life := scheduler.LifeOf(j.plan.Manifest, at)
 			if life > scheduler.Running {

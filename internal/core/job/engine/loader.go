@@ -31,7 +31,7 @@ var errStopping = fmt.Errorf("the node is stopping: %w", context.Canceled)
 
 // do runs f in the loop, and fails if the loop or ctx ends first.
 func (ld *loader) do(ctx context.Context, f func(now time.Time)) error {
-	if !ld.loop.do(ctx, f) {
+	if !ld.loop.Do(ctx, f) {
 		return cmp.Or(ctx.Err(), errStopping)
 	}
 	return nil
@@ -109,8 +109,8 @@ func (ld *loader) withJob(ctx context.Context, id protocol.CID, f func(now time.
 			f(now, j)
 		}
 	}
-	if ld.loop.do(ctx, visit) && !found && ld.loadArchived(ctx, id) {
-		ld.loop.do(ctx, visit)
+	if ld.loop.Do(ctx, visit) && !found && ld.loadArchived(ctx, id) {
+		ld.loop.Do(ctx, visit)
 	}
 	return found
 }

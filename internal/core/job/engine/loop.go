@@ -9,6 +9,7 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/meshnode/meshnode/internal/base/eventqueue"
 	"github.com/meshnode/meshnode/internal/base/lifetime"
 	"github.com/meshnode/meshnode/internal/core/data/replica"
 	"github.com/meshnode/meshnode/internal/core/job/executor"
@@ -37,10 +38,10 @@ const (
 )
 
 // loop owns the state machines and the jobs in memory. Only the goroutine in run may call its methods
-// and those of its parts. Other goroutines use the eventQueue, or methods such as askTime that post to it.
+// and those of its parts. Other goroutines use its Queue, or methods such as askTime that post to it.
 type loop struct {
 	*deps
-	*eventQueue
+	*eventqueue.Queue
 
 	askingTime sync.Map // peer.ID -> true while a request for its time is in flight
 
@@ -72,7 +73,7 @@ type loop struct {
 
 func newLoop(d *deps) *loop {
 	l := &loop{
-		deps: d, eventQueue: newEventQueue(), awake: time.Now(),
+		deps: d, Queue: eventqueue.New(), awake: time.Now(),
 		worker:  scheduler.NewWorkerWith(d.Cluster.Capabilities(), newRand()),
 		courier: scheduler.NewCourier(rand.Uint64() >> 1), clock: scheduler.NewClock(), reconciler: scheduler.NewReconciler(d.id),
 		jobs: map[protocol.CID]*job{}, open: newOpenJobs(), reopened: make(chan struct{}, 1),
@@ -102,11 +103,11 @@ func newRand() *rand.Rand { return rand.New(rand.NewPCG(rand.Uint64(), rand.Uint
 
 // background runs work outside the loop, and then the function that it returns inside.
 func (l *loop) background(work func(ctx context.Context) (then func(now time.Time))) {
-	l.Group.Run(func(ctx context.Context) { l.post(ctx, work(ctx)) })
+	l.Group.Run(func(ctx context.Context) { l.Post(ctx, work(ctx)) })
 }
 
 func (l *loop) run(ctx context.Context) {
-	defer close(l.done)
+	defer l.Close()
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	changed, interval, quietTicks := l.Cluster.Changed(), tickEvery, 0
@@ -115,7 +116,7 @@ func (l *loop) run(ctx context.Context) {
 		case <-ctx.Done():
 			l.shutDown()
 			return
-		case f := <-l.events:
+		case f := <-l.Events():
 			f(l.now())
 			l.flushInbox(time.Now())
 			quietTicks = 0

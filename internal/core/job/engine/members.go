@@ -5,6 +5,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/libp2p/go-libp2p/core/peer"
+
 	"github.com/meshnode/meshnode/scheduler"
 )
 
@@ -20,6 +22,7 @@ type memberView struct {
 	absent    []scheduler.Node            // members of this region that are offline
 	missing   []scheduler.Node            // the same, with those whose capabilities are unknown, and without those that have drained
 	remote    map[string][]scheduler.Node // of other regions whose jobs have tasks here
+	restarts  map[peer.ID]scheduler.Restart
 	refreshed time.Time
 	wasRemote map[string][]scheduler.Node // remote as of that time
 }
@@ -31,12 +34,13 @@ func (v *memberView) refresh(now time.Time, borrowed []scheduler.Node) (changed 
 	v.nodes = append(v.Cluster.Nodes(), borrowed...)
 	v.absent = v.Cluster.Absent()
 	v.missing = v.Cluster.Missing()
+	v.restarts = v.Cluster.Restarts() // last, because a node announces its restart before it leaves
 	v.refreshRemote()
 	v.wasRemote = v.remote
 
 	same := scheduler.SameStanding
 	sameRegion := same(was.nodes, v.nodes) && same(was.absent, v.absent) && same(was.missing, v.missing)
-	return !sameRegion || !maps.EqualFunc(was.wasRemote, v.remote, same)
+	return !sameRegion || !maps.Equal(was.restarts, v.restarts) || !maps.EqualFunc(was.wasRemote, v.remote, same)
 }
 
 // refreshRemote updates the members of the other regions whose jobs have tasks here.

@@ -70,7 +70,7 @@ func (e *Engine) Receive(ctx context.Context, from peer.ID, m protocol.Message) 
 		}
 		handle = func(now time.Time) { e.loop.dispatcher.onDone(now, from, m, b) }
 	}
-	e.loop.postFrom(ctx, from, handle)
+	e.loop.PostFrom(ctx, from, handle)
 }
 
 // missingBytes returns the size of the inputs that this node does not have.

@@ -29,7 +29,7 @@ func (e *Engine) Summary(ctx context.Context, id protocol.CID) (s *ledger.Summar
 
 // State returns this node's view of a job, or nil if it does not know the job.
 func (e *Engine) State(ctx context.Context, id protocol.CID) (st *protocol.JobState) {
-	e.loop.do(ctx, func(now time.Time) { st = e.loop.stateOf(now, id) })
+	e.loop.Do(ctx, func(now time.Time) { st = e.loop.stateOf(now, id) })
 	return st
 }
 
@@ -56,7 +56,7 @@ func (l *loop) stateOf(now time.Time, id protocol.CID) *protocol.JobState {
 func (e *Engine) AwaitMilestone(ctx context.Context, id protocol.CID, untilResult bool, timeout time.Duration) {
 	var next chan struct{}
 	if timeout > 0 {
-		e.loop.do(ctx, func(time.Time) {
+		e.loop.Do(ctx, func(time.Time) {
 			if j := e.loop.open.byID[id]; j != nil && !(untilResult && j.milestone.hasResult) {
 				next = j.milestone.next
 			}
@@ -95,13 +95,13 @@ func (e *Engine) IDs() ([]protocol.CID, error) {
 // outside the loop, and reads only the summaries that it returns.
 func (e *Engine) List(ctx context.Context, q *protocol.JobList) (page []protocol.JobState, more int) {
 	loaded := map[protocol.CID]*protocol.JobBrief{}
-	e.loop.do(ctx, func(now time.Time) {
+	e.loop.Do(ctx, func(now time.Time) {
 		for id, j := range e.loop.jobs {
 			loaded[id] = j.brief(now)
 		}
 	})
 	selected, more := e.archive.Page(loaded, q)
-	e.loop.do(ctx, func(now time.Time) {
+	e.loop.Do(ctx, func(now time.Time) {
 		for _, b := range selected {
 			if st := e.loop.stateOf(now, b.Job); st != nil {
 				st.Started = b.Started // so that all nodes agree on the order
@@ -128,7 +128,7 @@ func (j *job) brief(now time.Time) *protocol.JobBrief {
 // Stalled returns the jobs that this node actively coordinates and in which nothing runs, and its
 // services and schedules.
 func (e *Engine) Stalled(ctx context.Context) (out []protocol.JobState) {
-	e.loop.do(ctx, func(now time.Time) {
+	e.loop.Do(ctx, func(now time.Time) {
 		for j := range e.loop.open.all() {
 			if !j.coordinator.Acting() {
 				continue
@@ -143,7 +143,7 @@ func (e *Engine) Stalled(ctx context.Context) (out []protocol.JobState) {
 
 // FollowedJobs implements jobkey.Coordinators.
 func (e *Engine) FollowedJobs(ctx context.Context) (out []jobkey.Job) {
-	e.loop.do(ctx, func(time.Time) {
+	e.loop.Do(ctx, func(time.Time) {
 		for j := range e.loop.open.all() {
 			if j.plan.Manifest.Secrets.KeyFollows() && slices.Contains(j.coordinator.Stewards(), e.id) {
 				out = append(out, jobkey.Job{ID: j.plan.Job, Manifest: j.plan.Manifest, Nodes: e.loop.members.nodes})
@@ -155,7 +155,7 @@ func (e *Engine) FollowedJobs(ctx context.Context) (out []jobkey.Job) {
 
 // BusySlots returns the slots that this node's running tasks and calls take.
 func (e *Engine) BusySlots(ctx context.Context) (slots int) {
-	e.loop.do(ctx, func(time.Time) { slots = e.loop.worker.UsedSlots() })
+	e.loop.Do(ctx, func(time.Time) { slots = e.loop.worker.UsedSlots() })
 	return slots
 }
 

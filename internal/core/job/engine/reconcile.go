@@ -21,7 +21,7 @@ const reconcileEvery = time.Second
 func (e *Engine) reconcile(ctx context.Context) {
 	for lifetime.Sleep(ctx, reconcileEvery) {
 		var due map[peer.ID][]protocol.JobVersion
-		e.loop.do(ctx, func(now time.Time) {
+		e.loop.Do(ctx, func(now time.Time) {
 			e.loop.reconciler.SetMembers(e.Cluster.Storing())
 			e.loop.reconciler.SetPortables(e.Cluster.PortableCoordinators())
 			due = e.loop.reconciler.Due(now)
@@ -52,7 +52,7 @@ func (e *Engine) compareWith(ctx context.Context, id peer.ID, versions []protoco
 			agreed = append(agreed, v)
 		}
 	}
-	e.loop.do(ctx, func(time.Time) {
+	e.loop.Do(ctx, func(time.Time) {
 		for _, v := range agreed {
 			e.loop.reconciler.Agreed(id, v)
 		}

@@ -27,7 +27,7 @@ func (sr *spanRunner) superviseReplica(t *startedTask) {
 	t.replica = sr.replicas.Add(job, m, t.Task)
 	sr.loop.worker.SetReplica(job, t.Task, protocol.ReplicaStarting)
 	report := func(state protocol.ReplicaState) {
-		sr.loop.post(t.ctx, func(time.Time) {
+		sr.loop.Post(t.ctx, func(time.Time) {
 			if sr.running[jobTask{job, t.Task}] == t {
 				sr.loop.worker.SetReplica(job, t.Task, state)
 			}
@@ -89,7 +89,7 @@ func (s Services) Manifest(job protocol.CID) *protocol.Manifest { return s.loop.
 
 // withOpen calls f in the loop if a job is open, and then lets its coordinator act.
 func (s Services) withOpen(ctx context.Context, id protocol.CID, f func(now time.Time, c *scheduler.Steward)) {
-	s.loop.do(ctx, func(now time.Time) {
+	s.loop.Do(ctx, func(now time.Time) {
 		if j := s.loop.open.byID[id]; j != nil {
 			f(now, j.coordinator)
 			s.loop.tickJob(now, j)
@@ -109,7 +109,7 @@ func (s Services) HandOver(ctx context.Context, h scheduler.Handover, created ti
 
 // Updates returns the updates that this node actively coordinates.
 func (s Services) Updates(ctx context.Context) (updates []service.Update) {
-	s.loop.do(ctx, func(time.Time) {
+	s.loop.Do(ctx, func(time.Time) {
 		for id, j := range s.loop.open.byID {
 			for _, predecessor := range j.coordinator.Predecessors() {
 				updates = append(updates, service.Update{Job: id, Predecessor: predecessor})

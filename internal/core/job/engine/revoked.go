@@ -31,7 +31,7 @@ func (e *Engine) enforceRemovals(ctx context.Context) {
 		}
 
 		var unchecked []*job
-		e.loop.do(ctx, func(now time.Time) {
+		e.loop.Do(ctx, func(now time.Time) {
 			orphans = e.loop.failStranded(now, orphans)
 			for j := range e.loop.open.all() {
 				if j.removalsApplied < removals {
@@ -43,7 +43,7 @@ func (e *Engine) enforceRemovals(ctx context.Context) {
 		for _, j := range unchecked {
 			if err := e.discardUntrusted(ctx, j); err != nil && ctx.Err() == nil {
 				e.Logger.Warn("failed to discard the results of a compromised member", "job", j.plan.Job, "error", err)
-				e.loop.do(ctx, func(time.Time) { j.removalsApplied = 0 })
+				e.loop.Do(ctx, func(time.Time) { j.removalsApplied = 0 })
 			}
 		}
 	}
@@ -57,10 +57,10 @@ func (e *Engine) discardUntrusted(ctx context.Context, j *job) error {
 		return err
 	}
 
-	e.loop.do(ctx, func(time.Time) { j.arrivals = &ledger.Batch{} })
+	e.loop.Do(ctx, func(time.Time) { j.arrivals = &ledger.Batch{} })
 	stored, err := e.Ledgers.Load(ctx, id)
 	reloaded := false
-	e.loop.do(ctx, func(now time.Time) {
+	e.loop.Do(ctx, func(now time.Time) {
 		arrivals := j.arrivals
 		j.arrivals = nil
 		if err == nil && !j.closed {

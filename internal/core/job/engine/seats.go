@@ -74,7 +74,7 @@ func (e *Engine) RunSeat(
 	ctx = executor.SpareSubmitter(ctx, &w)
 	failure := run(ctx, w)
 	observer.End()
-	l.do(e.Group.Context(), func(now time.Time) {
+	l.Do(e.Group.Context(), func(now time.Time) {
 		delete(l.seated, of)
 		if failure != nil {
 			l.worker.Failed(now, job, failure)

@@ -42,7 +42,7 @@ func (s *Slot) Ask() (<-chan struct{}, error) {
 // ask makes a request for the slot or its lease, and returns refused unless the worker accepts it.
 func (s *Slot) ask(refused error, request func(*scheduler.Worker, time.Time) ([]scheduler.Effect, bool)) (<-chan struct{}, error) {
 	l, granted, err := s.loop, make(chan struct{}), refused
-	if !l.do(l.Group.Context(), func(now time.Time) {
+	if !l.Do(l.Group.Context(), func(now time.Time) {
 		effects, accepted := request(l.worker, now)
 		if accepted {
 			l.granted[s.id], err = granted, nil
@@ -56,13 +56,13 @@ func (s *Slot) ask(refused error, request func(*scheduler.Worker, time.Time) ([]
 
 // Wanted implements calls.Slot.
 func (s *Slot) Wanted() (wanted bool) {
-	s.loop.do(s.loop.Group.Context(), func(now time.Time) { wanted = !s.immediate && s.loop.worker.SlotWanted(now, s.id) })
+	s.loop.Do(s.loop.Group.Context(), func(now time.Time) { wanted = !s.immediate && s.loop.worker.SlotWanted(now, s.id) })
 	return wanted
 }
 
 // Urge implements calls.Slot.
 func (s *Slot) Urge(urged bool) (canPreempt bool) {
-	s.loop.do(s.loop.Group.Context(), func(time.Time) { canPreempt = s.loop.worker.Urge(s.id, urged) })
+	s.loop.Do(s.loop.Group.Context(), func(time.Time) { canPreempt = s.loop.worker.Urge(s.id, urged) })
 	return canPreempt
 }
 
@@ -72,7 +72,7 @@ func (s *Slot) Give() { s.give((*scheduler.Worker).GiveSlot) }
 // give releases the slot or its lease, or withdraws the request.
 func (s *Slot) give(release func(*scheduler.Worker, time.Time, uint64) []scheduler.Effect) {
 	l := s.loop
-	l.post(l.Group.Context(), func(now time.Time) {
+	l.Post(l.Group.Context(), func(now time.Time) {
 		delete(l.granted, s.id)
 		l.perform(now, release(l.worker, now, s.id))
 	})
@@ -82,7 +82,7 @@ func (s *Slot) give(release func(*scheduler.Worker, time.Time, uint64) []schedul
 // the slot while it waits.
 func (s *Slot) Lend(waiting bool) {
 	l := s.loop
-	l.post(l.Group.Context(), func(now time.Time) {
+	l.Post(l.Group.Context(), func(now time.Time) {
 		if waiting {
 			s.waits++
 		} else {

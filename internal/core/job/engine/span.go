@@ -15,6 +15,7 @@ import (
 	"github.com/meshnode/meshnode/internal/core/job/preparing"
 	"github.com/meshnode/meshnode/internal/core/job/service"
 	"github.com/meshnode/meshnode/internal/core/task"
+	"github.com/meshnode/meshnode/internal/core/task/handover"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/scheduler"
 )
@@ -37,7 +38,8 @@ type startedTask struct {
 	ctx    context.Context // lets the loop cancel the task, even before it begins
 	cancel context.CancelCauseFunc
 
-	replica *service.Run // nil unless the job is a service
+	replica  *service.Run  // nil unless the job is a service
+	handover *handover.Run // nil unless the task runs a script
 }
 
 // jobTask identifies a task among those of all jobs.
@@ -83,7 +85,8 @@ type spanRunner struct {
 	replicas  *service.Host
 }
 
-func (sr *spanRunner) start(now time.Time, e scheduler.Start) {
+// start begins a span. Inherited is nil unless an earlier process has started its only task.
+func (sr *spanRunner) start(now time.Time, e scheduler.Start, inherited *handover.Script) {
 	tasks := append([]protocol.Awarded{{Task: e.Task, Inputs: e.Inputs}}, e.Then...)
 	j := sr.loop.jobs[e.Job]
 	if j == nil || sr.life(j.plan.Manifest) != scheduler.Running {
@@ -102,13 +105,17 @@ func (sr *spanRunner) start(now time.Time, e scheduler.Start) {
 		sr.superviseReplica(&s.todo[i])
 	}
 	first, w := &s.todo[0], task.Work{Job: s.job, Manifest: s.manifest, Grant: sr.grantOf(j, e), Scratch: sr.scratchOf(j)}
+	if s.manifest.Traits().Scripts && len(s.manifest.Stages[e.Task.Stage].Steps) > 0 { // a script is a span by itself
+		first.handover = handover.NewRun(inherited)
+		w.Handover = first.handover
+	}
 	w.Failed, w.MayMove = e.Failed, e.MayMove
 	w.GivenUp = j.plan.WhyGivenUp(e.Task) // a suspect is a span by itself
 	w.Yield = func(k protocol.Key) {
-		sr.loop.post(sr.Group.Context(), func(now time.Time) { sr.loop.perform(now, sr.loop.worker.Yield(now, s.job, k)) })
+		sr.loop.Post(sr.Group.Context(), func(now time.Time) { sr.loop.perform(now, sr.loop.worker.Yield(now, s.job, k)) })
 	}
 	w.Lend = func(k protocol.Key, waits bool) {
-		sr.loop.post(sr.Group.Context(), func(now time.Time) {
+		sr.loop.Post(sr.Group.Context(), func(now time.Time) {
 			sr.collect(now, s) // the rest of the span must not wait with it
 			sr.loop.perform(now, sr.loop.worker.Lend(now, s.job, k, waits))
 		})
@@ -219,7 +226,7 @@ func (sr *spanRunner) collect(now time.Time, s *span) {
 
 // ReportReceipts implements executor.Reporter.
 func (sr *spanRunner) ReportReceipts(ctx context.Context, job protocol.CID, receipts []ledger.Receipt, recorded func()) {
-	sr.loop.post(ctx, func(now time.Time) {
+	sr.loop.Post(ctx, func(now time.Time) {
 		sr.publishReceipts(now, job, receipts)
 		recorded()
 	})
@@ -227,7 +234,7 @@ func (sr *spanRunner) ReportReceipts(ctx context.Context, job protocol.CID, rece
 
 // ReportFailure implements executor.Reporter.
 func (sr *spanRunner) ReportFailure(ctx context.Context, job protocol.CID, run *protocol.Failure) {
-	sr.loop.post(ctx, func(now time.Time) { sr.publishFailure(now, job, run) })
+	sr.loop.Post(ctx, func(now time.Time) { sr.publishFailure(now, job, run) })
 }
 
 func (sr *spanRunner) publishFailure(now time.Time, job protocol.CID, run *protocol.Failure) {

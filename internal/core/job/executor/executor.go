@@ -25,6 +25,7 @@ import (
 	"github.com/meshnode/meshnode/internal/core/net/cluster"
 	"github.com/meshnode/meshnode/internal/core/task"
 	"github.com/meshnode/meshnode/internal/core/task/crash"
+	"github.com/meshnode/meshnode/internal/core/task/handover"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/scheduler"
 	"github.com/meshnode/meshnode/storage"
@@ -155,6 +156,12 @@ func (x *Executor) Run(ctx context.Context, w task.Work) Outcome {
 		inputs[i] = in.CID
 	}
 	o := Outcome{Manifest: w.Manifest, Receipt: protocol.Receipt{Job: w.Job, Task: w.Task, Inputs: protocol.InputsDigest(w.Task.Index, inputs), Worker: x.id}}
+	if w.Handover != nil {
+		var release func()
+		ctx, release = w.Handover.Context(ctx)
+		defer release()
+		defer w.Handover.Settle()
+	}
 	if ctx.Err() != nil {
 		return o
 	}
@@ -170,15 +177,14 @@ func (x *Executor) Run(ctx context.Context, w task.Work) Outcome {
 			return o
 		}
 	}
-	began = time.Now()
+	live := x.openStreams(&w)
+	defer func() { x.closeOutput(live, o.Receipt.Result.Defined()) }()
+	began = live.began
 	// Nothing else refers to the output before the run ends, which may be many collections away.
-	store, live := x.NewOutputStore(&o, began), x.Logs.Begin(w.Job, w.Task)
+	store := x.NewOutputStore(&o, began)
 	defer store.Release()
 	w.Store = store
-	w.LiveLog = live
 	w.Lasting = x.Group.Context()
-	endScript := x.prepareScript(&w)
-	defer func() { endScript(o.Receipt.Result.Defined()) }()
 	store.Note = w.Note
 	store.Canceled = ctx.Done()
 	if w.Manifest.Stages[w.Task.Stage].InProcess() {
@@ -195,6 +201,10 @@ func (x *Executor) Run(ctx context.Context, w task.Work) Outcome {
 	if w.Manifest.Traits().Scripts {
 		o.Report = x.storeReport(store, out)
 	}
+	if handover.IsKept(ctx) {
+		x.handOver(&w, live, o.Report)
+		return o
+	}
 	switch exit := replicaExit(ctx, w.Manifest, out, err); {
 	case exit != nil:
 		err = exit
@@ -204,7 +214,7 @@ func (x *Executor) Run(ctx context.Context, w task.Work) Outcome {
 		err = nil // a canceled run has not failed
 		o.Receipt.Log = x.StoreLog(out.Log)
 		if w.Manifest.Traits().Scripts {
-			fmt.Fprintln(live, "meshnode: the node ended this run, because it is paused or stopping, or because the job no longer needs the run")
+			fmt.Fprintln(live.log, "meshnode: the node ended this run, because it is paused or stopping, or because the job no longer needs the run")
 		}
 		x.guard(&o)
 	case err != nil:
@@ -216,7 +226,7 @@ func (x *Executor) Run(ctx context.Context, w task.Work) Outcome {
 		x.guard(&o)
 		x.persist(ctx, &o)
 	}
-	x.Logs.End(live, err)
+	x.Logs.End(live.log, err)
 	return o
 }
 
@@ -265,22 +275,6 @@ func (x *Executor) persist(ctx context.Context, o *Outcome) {
 	}
 	if err := x.Replicas.FetchCopy(ctx, protocol.SpaceCache, r.Result); err != nil { // it finds every block on this node
 		x.Logger.Debug("failed to store a shuffle", "job", r.Job, "task", r.Task, "error", err)
-	}
-}
-
-// prepareScript adds what a script needs to w, and returns the function that releases it.
-func (x *Executor) prepareScript(w *task.Work) (release func(hasResult bool)) {
-	if !w.Manifest.Traits().Scripts {
-		return func(bool) {}
-	}
-	w.Run = max(1, rand.Uint64())
-	live := x.Outputs.Begin(w.Job, w.Task)
-	w.LiveOutput = live
-	return func(hasResult bool) {
-		if !hasResult {
-			x.Outputs.Drain(x.Group.Context(), live)
-		}
-		x.Outputs.End(live)
 	}
 }
 

@@ -72,7 +72,11 @@ func (s *OutputStore) Put(ctx context.Context, c protocol.CID, data []byte) erro
 // write calls put, which stores size bytes, until it succeeds or the run may wait no longer.
 func (s *OutputStore) write(ctx context.Context, size int, put func() (isNew bool, err error)) error {
 	for polls := 1; ; polls++ {
-		isNew, err := put()
+		var isNew bool
+		err := s.cfg.Replicas.Space.OverTrash(ctx, func() (err error) {
+			isNew, err = put()
+			return err
+		})
 		if err == nil && isNew {
 			s.stored.Add(int64(size))
 		}

@@ -5,6 +5,7 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/meshnode/meshnode/internal/base/sorting"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -42,7 +43,7 @@ func PageOf(all []*protocol.JobBrief, q *protocol.JobList) (page []*protocol.Job
 		}
 	}
 	if filter.PerName > 0 {
-		slices.SortFunc(matches, newerFirst)
+		sorting.By(matches, newerFirst)
 		matches = newestPerName(matches, filter)
 	}
 
@@ -69,12 +70,12 @@ func newest(matches []match, n int) []match {
 			best = append(best, m)
 		}
 		if len(best) > 2*n {
-			slices.SortFunc(best, newerFirst)
+			sorting.By(best, newerFirst)
 			bound = new(best[n].at)
 			best = best[:n]
 		}
 	}
-	slices.SortFunc(best, newerFirst)
+	sorting.By(best, newerFirst)
 	return best[:n]
 }
 

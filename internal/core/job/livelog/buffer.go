@@ -2,10 +2,12 @@ package livelog
 
 import (
 	"bytes"
+	"cmp"
 	"slices"
 	"sync"
 	"time"
 
+	"github.com/meshnode/meshnode/internal/core/task/handover"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -105,6 +107,13 @@ func (b *Buffer) state() (ended time.Time, size int) {
 	return b.ended, len(b.tail)
 }
 
+// Tail returns what the node's next process needs to continue the stream.
+func (b *Buffer) Tail() handover.Tail {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return handover.Tail{Number: b.run, Dropped: b.dropped, Bytes: slices.Clone(b.tail)}
+}
+
 // runs lists the buffers of one kind on a node.
 type runs struct {
 	mu   sync.Mutex
@@ -120,6 +129,20 @@ func (s *runs) begin(job protocol.CID, k protocol.Key, limit int) *Buffer {
 	s.last = s.next(now)
 	b := &Buffer{run: s.last, job: job, task: k, began: now, limit: limit}
 	s.all = append(s.all, b)
+	return b
+}
+
+// resume is like begin for a run whose stream an earlier process has begun.
+func (s *runs) resume(script *handover.Script, from handover.Tail, limit int) *Buffer {
+	b := &Buffer{
+		run: from.Number, job: script.Job, task: script.Task, limit: limit, dropped: from.Dropped, tail: from.Bytes,
+		began: time.Unix(0, script.Since),
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.last = max(s.last, b.run)
+	at, _ := slices.BinarySearchFunc(s.all, b.run, func(other *Buffer, run int64) int { return cmp.Compare(other.run, run) })
+	s.all = slices.Insert(s.all, at, b)
 	return b
 }
 

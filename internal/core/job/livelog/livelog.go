@@ -12,6 +12,7 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/meshnode/meshnode/internal/core/task/handover"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -93,6 +94,11 @@ type Buffers struct{ runs }
 
 // Begin returns the buffer of a new run.
 func (s *Buffers) Begin(job protocol.CID, k protocol.Key) *Buffer { return s.begin(job, k, maxTail) }
+
+// Resume is like Begin for a script that an earlier process has handed over.
+func (s *Buffers) Resume(script *handover.Script) *Buffer {
+	return s.resume(script, script.LiveLog, maxTail)
+}
 
 // End records how a run ended. It drops the run if it has nothing to show, and the oldest ended runs.
 func (s *Buffers) End(run *Buffer, err error) {

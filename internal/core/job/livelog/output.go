@@ -8,6 +8,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/internal/base/lifetime"
+	"github.com/meshnode/meshnode/internal/core/task/handover"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -24,6 +25,11 @@ type Outputs struct{ runs }
 
 // Begin returns the buffer of a new run, which the caller must pass to End.
 func (s *Outputs) Begin(job protocol.CID, k protocol.Key) *Buffer { return s.begin(job, k, MaxOutput) }
+
+// Resume is like Begin for a script that an earlier process has handed over.
+func (s *Outputs) Resume(script *handover.Script) *Buffer {
+	return s.resume(script, script.LiveOutput, MaxOutput)
+}
 
 // Drain gives a follower a moment to read the rest of a run that has no result.
 func (s *Outputs) Drain(ctx context.Context, run *Buffer) {

@@ -16,7 +16,7 @@ func (m *Mesh) Marks() *mark.Set { return m.marks }
 // loadMarks loads the members' marks, and states this node's if it differs from that of the last run.
 func (m *Mesh) loadMarks() (err error) {
 	m.marks, err = mark.Load(mark.Config{
-		Dir: m.dir, Sync: !m.cfg.Volatile, Key: m.id.Key, IsMember: m.roster.IsMember, Logger: m.log,
+		Dir: m.dir, Sync: !m.cfg.Volatile, Key: m.id.Key, Boot: m.cfg.Boot, IsMember: m.roster.IsMember, Logger: m.log,
 		Self: mark.Mark{Mesh: m.id.Mesh, Node: m.id.ID, Name: m.cfg.Name, Region: m.id.Region, Portable: m.cfg.Portable},
 		Changed: func(own bool) {
 			m.view.Notify()
@@ -35,5 +35,11 @@ func (m *Mesh) announceDrained() {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), farewellTimeout)
 	defer cancel()
+	m.markSync.Broadcast(ctx, m.host.Network().Peers())
+}
+
+// AnnounceRestart states this node's restart, and waits until the connected members have it or ctx ends.
+func (m *Mesh) AnnounceRestart(ctx context.Context, r mark.Restart) {
+	m.marks.SetRestart(r)
 	m.markSync.Broadcast(ctx, m.host.Network().Peers())
 }

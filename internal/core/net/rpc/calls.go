@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"reflect"
 	"sync"
 	"time"
 
@@ -34,35 +35,44 @@ const (
 // called before Start. It panics if another call has the same number or name, because requests
 // would reach the wrong handler.
 func Handle[Q protocol.Question, A protocol.Answer](w *Wire, c protocol.Call[Q, A], f func(ctx context.Context, from peer.ID, q *Q) (*A, error)) {
-	for number, other := range w.handlers {
-		if number == c.Number || other.name == c.Name {
-			panic(fmt.Sprintf("the calls %s and %s have the numbers %d and %d: each needs a name and a number of its own",
-				other.name, c.Name, number, c.Number))
-		}
-	}
-	decode := func(question []byte) (any, error) { return c.DecodeQuestion(question) }
-	serve := func(ctx context.Context, from peer.ID, q any) (any, *protocol.Answerer, error) {
+	serve := func(ctx context.Context, from peer.ID, q any) (any, error) {
 		a, err := f(ctx, from, q.(*Q))
 		if a == nil {
 			a = new(A)
 		}
-		return a, protocol.By(a), err
+		return a, err
 	}
-	w.handlers[c.Number] = &handler{name: c.Name, decode: decode, serve: serve}
+	w.register(c.Number, &handler{name: c.Name, question: reflect.TypeFor[Q](), serve: serve})
+}
+
+func (w *Wire) register(number int, h *handler) {
+	for taken, other := range w.handlers {
+		if taken == number || other.name == h.name {
+			panic(fmt.Sprintf("the calls %s and %s have the numbers %d and %d: each needs a name and a number of its own",
+				other.name, h.name, taken, number))
+		}
+	}
+	w.handlers[number] = h
 }
 
 // handler serves one call. It has no type parameters, because the compiler would copy its code for every call.
 type handler struct {
-	name   string
-	decode func(question []byte) (q any, err error)
-	// serve returns a pointer to the answer, which is never nil, and the answer's header.
-	serve func(ctx context.Context, from peer.ID, q any) (answer any, header *protocol.Answerer, err error)
+	name     string
+	question reflect.Type
+	// serve takes and returns pointers. The answer is never nil.
+	serve func(ctx context.Context, from peer.ID, q any) (answer any, err error)
+}
+
+func (h *handler) decode(question []byte) (q any, err error) {
+	q = reflect.New(h.question).Interface()
+	return q, protocol.DecodeQuestionInto(h.name, question, q)
 }
 
 // answer runs a handler, and fills in the header of its answer.
 func (w *Wire) answer(ctx context.Context, h *handler, from peer.ID, q any) any {
 	by := w.cfg.About()
-	a, header, err := h.serve(ctx, from, q)
+	a, err := h.serve(ctx, from, q)
+	header := protocol.HeaderOf(a)
 	by.Full = header.Full || errors.Is(err, disk.ErrFull)
 	if err != nil {
 		w.cfg.Refused(CauseOf(err))
@@ -79,26 +89,33 @@ const roundTripsPerCall = 5
 // gone. The timeout is wait plus the time for the round trips. If the handler fails, Ask returns
 // its answer together with a RemoteError.
 func Ask[Q protocol.Question, A protocol.Answer](ctx context.Context, w *Wire, to peer.ID, c protocol.Call[Q, A], q *Q, wait time.Duration) (*A, error) {
+	answer, err := w.ask(ctx, to, c.Number, c.Name, q, new(A), wait)
+	a, _ := answer.(*A) // nil if none has arrived
+	return a, err
+}
+
+// ask is Ask without type parameters. It decodes the answer of another node into blank.
+func (w *Wire) ask(ctx context.Context, to peer.ID, number int, name string, q, blank any, wait time.Duration) (any, error) {
 	ctx, cancel := context.WithTimeout(ctx, wait+roundTripsPerCall*w.cfg.RoundTrip(to))
 	defer cancel()
 	if to == w.cfg.Host.ID() {
-		h := w.handlers[c.Number]
-		if h == nil || h.name != c.Name {
-			return nil, fmt.Errorf("this node does not answer %s", c.Name)
+		h := w.handlers[number]
+		if h == nil || h.name != name {
+			return nil, fmt.Errorf("this node does not answer %s", name)
 		}
 		defer w.onStall(cancel)()
-		return checkAnswer(w.answer(ctx, h, to, q).(*A))
+		return checkAnswer(w.answer(ctx, h, to, q))
 	}
-	frame, err := w.roundTrip(ctx, to, c.Name, c.EncodeQuestion(q))
+
+	frame, err := w.roundTrip(ctx, to, name, protocol.EncodeCall(number, q))
 	if err != nil {
 		return nil, fmt.Errorf("calling node %s: %w", to, err)
 	}
-	a, err := c.DecodeAnswer(frame)
-	if err != nil {
+	if err := protocol.DecodeAnswerInto(name, frame, blank); err != nil {
 		w.cfg.Refused(badFrame(err))
 		return nil, fmt.Errorf("calling node %s: %w", to, err)
 	}
-	return checkAnswer(a)
+	return checkAnswer(blank)
 }
 
 // Tell calls a node in the background and discards the answer.
@@ -136,8 +153,8 @@ type RemoteError string
 
 func (e RemoteError) Error() string { return string(e) }
 
-func checkAnswer[A protocol.Answer](a *A) (*A, error) {
-	if why := protocol.By(a).Error; why != "" {
+func checkAnswer(a any) (any, error) {
+	if why := protocol.HeaderOf(a).Error; why != "" {
 		return a, RemoteError(why)
 	}
 	return a, nil

@@ -30,7 +30,6 @@ func (h *handler) startScript(t *task, e *shellcmd.Command, end *shellcmd.Outcom
 	if t.Single == nil {
 		start.WorkDir = e.WorkDir()
 	}
-	start.Secrets = t.Redact
 	start.HasLogFiles = e.Stdout != "" || e.Stderr != ""
 	empty := workspace.File{File: shellcmd.File{Name: shellcmd.CheckpointDir, Folder: true}}
 	if start.Placed, err = h.dir.Restore(append(saved.Files, empty)); err == nil {

@@ -21,8 +21,8 @@ type Request struct {
 	// Group names the commands that must have different numbers. The empty name is the group of all
 	// commands that contain {%}, whichever run they belong to.
 	Group string
-	// Max is the highest acceptable number, or 0 for any.
-	Max int
+	// Min and Max are the lowest and the highest acceptable number, or 0 for any.
+	Min, Max int
 	// Waiting, if set, is called once if all acceptable numbers are in use.
 	Waiting func()
 }
@@ -60,7 +60,7 @@ func (t *Table) Take(ctx context.Context, r Request) (entry string, release func
 func (t *Table) tryTake(r Request) (slot, <-chan struct{}) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	s := slot{r.Group, 1}
+	s := slot{r.Group, max(1, r.Min)}
 	for t.used[s] {
 		s.number++
 	}

@@ -9,7 +9,6 @@ package leftover
 
 import (
 	"context"
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"io"
@@ -103,7 +102,8 @@ func (s *Service) Prepare(w task.Work) (to command.Leftovers, done func()) {
 	if w.Manifest.Secrets.HasCredentials() || os.MkdirAll(s.cfg.Dir, 0o700) != nil {
 		return to, func() {}
 	}
-	to = command.Leftovers{Path: filepath.Join(s.cfg.Dir, newPrefix+rand.Text()), Limit: min(MaxRun, s.room())}
+	draft := fmt.Sprintf("%s%d-%d", newPrefix, w.Task.Index, w.Run) // a run keeps it through a restart of the node
+	to = command.Leftovers{Path: filepath.Join(s.cfg.Dir, draft), Limit: min(MaxRun, s.room())}
 	return to, func() {
 		name := fmt.Sprintf("%s.%s.%d", w.Job, w.Manifest.Submitter, w.Task.Index)
 		if os.Rename(to.Path, filepath.Join(s.cfg.Dir, name)) == nil { // most runs leave nothing

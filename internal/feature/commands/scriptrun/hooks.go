@@ -6,6 +6,7 @@ import (
 	"github.com/meshnode/meshnode/internal/core/task"
 	"github.com/meshnode/meshnode/internal/core/task/workspace"
 	"github.com/meshnode/meshnode/internal/feature/subprocess"
+	"github.com/meshnode/meshnode/storage"
 )
 
 // scriptHooks is the life of one attempt of a script. The hooks run in this order, then the script runs, and
@@ -38,8 +39,9 @@ type scriptHook func(ctx context.Context, s *scriptRun) (cleanup func(), err err
 // scriptRun is one attempt of a script, as the hooks have prepared it so far. One goroutine uses it.
 type scriptRun struct {
 	work        task.Work
-	scratch     string       // the runner's directory for temporary files
-	note        func(string) // adds a line to the task's log and to its live streams
+	scratch     string         // the runner's directory for temporary files
+	blocks      storage.Getter // of this node
+	note        func(string)   // adds a line to the task's log and to its live streams
 	checkpoints task.Checkpoints
 	leftovers   Leftovers // nil if none are kept
 	rank        Rank      // nil unless the script has ranks

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/meshnode/meshnode/internal/core/task"
+	"github.com/meshnode/meshnode/internal/core/task/handover"
 	"github.com/meshnode/meshnode/internal/feature/commands/command"
 )
 
@@ -15,13 +16,18 @@ type Leftovers interface {
 
 // leftoversHook tells a command.Batch where to keep the files that it does not return. Any other program returns
 // its files itself.
-func leftoversHook(_ context.Context, s *scriptRun) (cleanup func(), err error) {
+func leftoversHook(ctx context.Context, s *scriptRun) (cleanup func(), err error) {
 	batch, isBatch := s.run.Program.(command.Batch)
 	if !isBatch || s.leftovers == nil {
 		return nil, nil
 	}
 
-	batch.Leftovers, cleanup = s.leftovers.Prepare(s.work)
+	var done func()
+	batch.Leftovers, done = s.leftovers.Prepare(s.work)
 	s.run.Program = batch
-	return cleanup, nil
+	return func() {
+		if !handover.IsKept(ctx) { // otherwise the child may still be writing them
+			done()
+		}
+	}, nil
 }

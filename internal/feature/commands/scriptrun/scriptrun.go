@@ -12,6 +12,7 @@ import (
 	"github.com/meshnode/meshnode/internal/core/task"
 	"github.com/meshnode/meshnode/internal/feature/access/attach"
 	"github.com/meshnode/meshnode/internal/feature/subprocess"
+	"github.com/meshnode/meshnode/storage"
 )
 
 // Runner runs the scripts of a node. It is safe for concurrent use.
@@ -19,6 +20,7 @@ type Runner struct {
 	Scratch     string           // a directory for temporary files
 	Checkpoints task.Checkpoints // if it is nil, scripts fail
 	Leftovers   Leftovers        // may be nil
+	Blocks      storage.Getter   // has the reports of the scripts that outlast a restart
 
 	graces gracePeriods
 }
@@ -38,6 +40,7 @@ func (r *Runner) Run(
 	s := &scriptRun{
 		work:        w,
 		scratch:     r.Scratch,
+		blocks:      r.Blocks,
 		note:        note,
 		checkpoints: cmp.Or(checkpoints, r.Checkpoints),
 		leftovers:   r.Leftovers,

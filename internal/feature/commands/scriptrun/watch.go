@@ -14,7 +14,7 @@ import (
 // watchHook makes the command run as a script, whose checkpoint is saved while it runs and after it has failed.
 // The cleanup stops the watch of a script whose subprocess never reported its end.
 func watchHook(ctx context.Context, s *scriptRun) (cleanup func(), err error) {
-	watcher := &scriptWatcher{ctx: cmp.Or(s.work.Lasting, ctx), saver: s.saver, isRank: s.rank != nil}
+	watcher := &scriptWatcher{ctx: cmp.Or(s.work.Lasting, ctx), saver: s.saver, isRank: s.rank != nil, secrets: s.run.Redact}
 	watcher.superseded = func() bool { return errors.Is(context.Cause(ctx), task.ErrSuperseded) }
 
 	setup, _ := command.SetupOf(s.run.Program)
@@ -33,12 +33,14 @@ type scriptWatcher struct {
 	ctx        context.Context // stored because the observer's methods take none
 	saver      task.Checkpointer
 	isRank     bool
+	secrets    []string
 	superseded func() bool
 	stop       func() // nil unless the saver is watching
 	terminated bool
 }
 
 func (w *scriptWatcher) Starting(start workspace.ScriptStart) {
+	start.Secrets = w.secrets // the child leaves them out, because a restart writes its events to a file
 	w.stop = lifetime.Start(w.ctx, func(ctx context.Context) { w.saver.Watch(ctx, start) })
 }
 

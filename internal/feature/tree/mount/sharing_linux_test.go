@@ -153,7 +153,7 @@ func (m twoMounts) collection(t *testing.T) {
 		}
 	}
 	f := openFile(t, b, os.O_RDONLY)
-	must(t, errors.Join(tree.Remove(ctx, info.Path, false), tree.Remove(ctx, control.Path, false)))
+	must(t, errors.Join(tree.RemovePermanently(ctx, info.Path, false), tree.RemovePermanently(ctx, control.Path, false)))
 	eventually(t, "a file that is not open is collected", collected(control))
 	if got, err := io.ReadAll(f); err != nil || string(got) != content {
 		t.Errorf("read %d of %d bytes, %v", len(got), len(content), err)

@@ -48,6 +48,9 @@ var (
 	Drain = watch[api.DrainOptions, api.DrainStatus, api.DrainStatus]("POST /v1/drain")
 	// Undrain makes the node accept work again.
 	Undrain = action[None]("POST /v1/undrain", quick)
+	// Restart takes `{"program", "now"}`, and returns `{"began", "kept", "ended"}` as in `restart`. If the restart
+	// has begun, the node then executes that program. Only a node of `meshnode start` has this route.
+	Restart = call[api.RestartOptions, api.Restart]("POST /v1/restart")
 	// Pause makes the node give up its work for the duration `{"for"}`, or without it until a resume.
 	Pause = action[Duration]("POST /v1/pause", quick)
 	// Resume ends a pause.

@@ -47,8 +47,14 @@ var (
 	NameResult = transfer[Name, PartsReply]("POST /v1/fs/result")
 	// SetAttributes changes the attributes `{"path", "mode", "mod_time"}`.
 	SetAttributes = transfer[Name, None]("POST /v1/fs/set")
-	// Remove removes `{"path", "all"}`. `"all": true` removes a directory recursively.
+	// Remove moves `{"path", "all", "permanent"}` to the trash. `"all": true` removes a directory recursively, and
+	// `"permanent": true` skips the trash.
 	Remove = transfer[Name, None]("POST /v1/fs/remove")
+	// Trash returns the [entries of the trash](json.md#trash) at and below `{"path"}`. With `"permanent": true`, it
+	// deletes them.
+	Trash = call[Name, []api.TrashEntry]("POST /v1/fs/trash")
+	// Restore brings `{"path", "restore": {"id", "force"}}` back from the trash, and returns a summary.
+	Restore = transfer[Name, api.Transferred]("POST /v1/fs/restore")
 	// Copy copies `{"path", "to", "new"}`. `"new": true` never replaces an existing file.
 	Copy = transfer[Name, None]("POST /v1/fs/copy")
 	// Rename moves `{"path", "to", "new"}` in the same way.
@@ -79,6 +85,9 @@ type (
 		Follow  bool           `json:"follow,omitempty"`  // follow symbolic links
 		Job     protocol.CID   `json:"job,omitempty"`
 		New     bool           `json:"new,omitempty"` // the destination must not exist
+
+		Permanent bool               `json:"permanent,omitempty"`
+		Restore   api.RestoreOptions `json:"restore,omitzero"`
 	}
 	// Entry is a Name that has an Info.
 	Entry Name

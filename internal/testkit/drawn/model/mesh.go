@@ -15,8 +15,8 @@ type Mesh struct {
 	Nodes  []*Node
 	Jobs   []*Job // in the order of their submission
 	faults []*fault
-	values map[Entry][]string // see store.go
-	reads  []time.Time        // see NoteRead
+	stored map[Entry]*stored // see store.go
+	reads  []time.Time       // see NoteRead
 }
 
 // Node is a machine, and the user who works there.
@@ -60,7 +60,7 @@ func (f *fault) affects(from, to time.Time) bool {
 
 // New returns the mesh with which a story begins.
 func New(s story.Story) *Mesh {
-	m := &Mesh{values: map[Entry][]string{}}
+	m := &Mesh{stored: map[Entry]*stored{}}
 	for _, op := range s.Nodes() {
 		m.Nodes = append(m.Nodes, &Node{Op: op, IsMember: !op.Has(story.Late), Project: newProject()})
 	}
@@ -96,6 +96,8 @@ func (m *Mesh) Allows(verb story.Word, n *Node, now time.Time) bool {
 		return len(others) > 0 && len(m.LastingFaults()) == 0
 	case story.Lose:
 		return len(others) > 1 && m.IsCalm(now, now)
+	case story.Restart:
+		return !n.Has(story.Release)
 	case story.Pause, story.Break:
 		return n.Slots() > 0
 	}

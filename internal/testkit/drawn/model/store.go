@@ -16,22 +16,73 @@ type Entry struct {
 	Far  bool
 }
 
+// stored is what is known of an entry.
+type stored struct {
+	values  []string // that it may have now; "" means that it is missing
+	written []string // all that it may ever have had
+
+	// trashed is the value that a restore must bring back, or "". It was removed at trashedAt.
+	trashed   string
+	trashedAt time.Time
+}
+
+func (m *Mesh) storedOf(e Entry) *stored {
+	if m.stored[e] == nil {
+		m.stored[e] = &stored{values: []string{""}}
+	}
+	return m.stored[e]
+}
+
 // Wrote records an attempt to give an entry a value. One that fails may still take effect. During a fault, either of
 // two acknowledged values may win, but the entry exists.
 func (m *Mesh) Wrote(e Entry, value string, acknowledged bool, began, now time.Time) {
-	values, exists := m.values[e]
-	if !exists {
-		values = []string{""}
-	}
+	s := m.storedOf(e)
 	if acknowledged {
-		values = filter(values, func(earlier string) bool { return earlier != "" && !m.IsCalm(began, now) })
+		s.values = filter(s.values, func(earlier string) bool { return earlier != "" && !m.IsCalm(began, now) })
 	}
-	m.values[e] = append(values, value)
+	s.values = append(s.values, value)
+	s.written = append(s.written, value)
+	s.trashed = ""
 }
 
-// Entries returns the entries that anyone has tried to write.
+// Removed records an attempt to move a file to the trash. Like a write, it is certain only while the mesh is calm.
+func (m *Mesh) Removed(e Entry, acknowledged bool, began, now time.Time) {
+	s := m.storedOf(e)
+	isCertain := acknowledged && m.IsCalm(began, now)
+	s.trashed = ""
+	if isCertain && len(s.values) == 1 {
+		s.trashed, s.trashedAt = s.values[0], began
+	}
+	if isCertain {
+		s.values = nil
+	}
+	s.values = append(s.values, "")
+}
+
+// MustRestore reports whether a restore in some period must succeed. The trash gives way on a full node, and its lost
+// copies are not replaced.
+func (m *Mesh) MustRestore(e Entry, began, now time.Time) bool {
+	s := m.storedOf(e)
+	mayLackCopy := func(n *Node) bool {
+		return n.Has(story.Quota) || m.Suffered(n, s.trashedAt, now, story.Lose, story.Drain)
+	}
+	return s.trashed != "" && m.IsCalm(began, now) && !slices.ContainsFunc(m.Nodes, mayLackCopy)
+}
+
+// Restored records an attempt to bring a file back.
+func (m *Mesh) Restored(e Entry, acknowledged bool, began, now time.Time) {
+	s := m.storedOf(e)
+	if acknowledged && m.MustRestore(e, began, now) {
+		s.values = []string{s.trashed}
+	} else {
+		s.values = append(s.values, s.written...)
+	}
+	s.trashed = ""
+}
+
+// Entries returns the entries that anyone has tried to change.
 func (m *Mesh) Entries() []Entry {
-	return slices.SortedFunc(maps.Keys(m.values), func(a, b Entry) int {
+	return slices.SortedFunc(maps.Keys(m.stored), func(a, b Entry) int {
 		return cmp.Or(cmp.Compare(a.Verb, b.Verb), cmp.Compare(a.Name, b.Name))
 	})
 }
@@ -43,8 +94,8 @@ func (m *Mesh) CheckEntry(e Entry, reads map[string]string) []Failure {
 	if len(distinct) > 1 {
 		return []Failure{Fail(Disagreement, op, "the nodes read %q", reads)}
 	}
-	if len(distinct) == 1 && !slices.Contains(m.values[e], distinct[0]) {
-		return []Failure{Fail(LostVersion, op, "it is %q, want one of %q", distinct[0], m.values[e])}
+	if len(distinct) == 1 && !slices.Contains(m.stored[e].values, distinct[0]) {
+		return []Failure{Fail(LostVersion, op, "it is %q, want one of %q", distinct[0], m.stored[e].values)}
 	}
 	return nil
 }

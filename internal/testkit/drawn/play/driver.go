@@ -14,7 +14,7 @@ type Driver interface {
 	Place(node string) Place
 	// Run runs meshnode. It may be called concurrently, but only one call at a time has a Command.Dir.
 	Run(ctx context.Context, c Command) Reply
-	// Begin makes a fault happen to a node. It is not called for story.Pause, which is a command.
+	// Begin makes a fault happen to a node. It is not called for story.Pause and story.Restart, which are commands.
 	Begin(fault story.Word, node string) error
 	// End undoes a fault that lasts.
 	End(fault story.Word, node string) error

@@ -14,6 +14,9 @@ func (p *player) inflict(op story.Op) bool {
 		return false
 	}
 	keepsNode := op.Verb == story.Break || op.Verb == story.Pause || op.Verb == story.Cut
+	if op.Verb == story.Restart && p.foreground != nil { // a wait for a script outlasts it
+		keepsNode = p.foreground.job.Kind() == story.Script
+	}
 	if p.foreground != nil && p.foreground.node == n && !keepsNode {
 		p.freeTerminal()
 	}
@@ -23,8 +26,13 @@ func (p *player) inflict(op story.Op) bool {
 
 	p.meet(op.Words())
 	p.mesh.Begin(op.Verb, n, time.Now())
-	if op.Verb == story.Pause {
+	switch op.Verb {
+	case story.Pause:
 		p.mustSucceed(op, p.run(n, "pause"))
+		return true
+	case story.Restart:
+		p.mustSucceed(op, p.run(n, "restart", "--now"))
+		p.mesh.End(n, time.Now())
 		return true
 	}
 

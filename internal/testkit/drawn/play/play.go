@@ -117,6 +117,12 @@ func (p *player) work(user *model.Node, op story.Op) bool {
 		return p.changeProject(user, op)
 	case story.Put, story.Set:
 		return p.writeEntry(user, op)
+	case story.Trash:
+		return p.removeFile(user, op)
+	case story.Restore:
+		return p.restoreFile(user, op)
+	case story.Backup:
+		return p.backUp(user, op)
 	case story.Collect:
 		p.run(user, "gc")
 		p.meet(op.Words())
@@ -136,7 +142,7 @@ func (p *player) work(user *model.Node, op story.Op) bool {
 // userOf returns the node at which an operation happens, or nil.
 func (p *player) userOf(op story.Op) *model.Node {
 	switch {
-	case op.Verb == story.Collect:
+	case op.Verb == story.Collect, op.Verb == story.Backup:
 		return p.mesh.Node(op.Target)
 	case op.Has(story.By):
 		return p.mesh.Node(op.Value(story.By))

@@ -45,6 +45,45 @@ func (p *player) writeEntry(user *model.Node, op story.Op) bool {
 	return true
 }
 
+func fileEntry(user *model.Node, op story.Op) model.Entry {
+	return model.Entry{Verb: story.Put, Name: op.Target, Far: user.Has(story.Far)}
+}
+
+// removeFile moves a file to the trash.
+func (p *player) removeFile(user *model.Node, op story.Op) bool {
+	began := time.Now()
+	reply := p.run(user, "fs", "rm", "/"+op.Target)
+	p.mesh.Removed(fileEntry(user, op), reply.Status == 0, began, time.Now())
+	p.meet(op.Words())
+	return true
+}
+
+// restoreFile brings a file back from the trash.
+func (p *player) restoreFile(user *model.Node, op story.Op) bool {
+	began := time.Now()
+	reply := p.run(user, "fs", "restore", "/"+op.Target)
+	if p.mesh.MustRestore(fileEntry(user, op), began, time.Now()) {
+		p.mustSucceed(op, reply)
+	}
+	p.mesh.Restored(fileEntry(user, op), reply.Status == 0, began, time.Now())
+	p.meet(op.Words())
+	return true
+}
+
+// backUp adds to a node's backup. That needs no other node, so no fault excuses a failure.
+func (p *player) backUp(n *model.Node, op story.Op) bool {
+	if n.Has(story.Lite) || n.Has(story.Release) {
+		return false
+	}
+	p.mustSucceed(op, p.run(n, "backup", p.backupDir(n)))
+	p.meet(op.Words())
+	return true
+}
+
+func (p *player) backupDir(n *model.Node) string {
+	return filepath.Join(p.driver.Place(n.Name()).Home, "backup")
+}
+
 // fileOf returns the file that stands for a value: its line, and bytes that follow from it and cannot be compressed.
 func fileOf(value string) []byte {
 	filler := make([]byte, fileSize)

@@ -58,7 +58,7 @@ var topics = [][]Word{
 	),
 	// What does an interrupted run leave?
 	slices.Concat(
-		[]Word{Return, Preemptible, Crowd, Cancel, Kill, Pause},
+		[]Word{Return, Preemptible, Crowd, Cancel, Kill, Pause, Restart},
 		stepWords(program.Read, program.Write, program.Append, program.Checkpoint, program.Sleep),
 	),
 	// When does a task run?

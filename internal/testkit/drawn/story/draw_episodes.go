@@ -68,7 +68,7 @@ func (g *generator) drawFault(verb Word) {
 	g.add(Op{Verb: verb, Target: node})
 
 	switch {
-	case verb == Drain, verb == Lose:
+	case verb == Drain, verb == Lose, verb == Restart:
 	case node == g.users[0] && verb != Break && verb != Cut:
 		g.maybeIdle(0.7)
 		g.add(Op{Verb: Recover, Target: node})
@@ -92,10 +92,26 @@ func (g *generator) drawAction(verb Word, job Op) {
 		}
 	case Put, Set:
 		op = Op{Verb: verb, Target: pick(g, []string{"a", "b"})}.With(By, pick(g, g.users))
-	case Collect:
+	case Trash, Restore:
+		op = g.drawRemoval(verb)
+	case Collect, Backup:
 		op.Target = pick(g, g.members)
 	}
 	g.add(op)
+}
+
+// drawRemoval returns a removal or a restore. It first adds what that usually needs: a write, and then a removal.
+func (g *generator) drawRemoval(verb Word) Op {
+	name := pick(g, []string{"a", "b"})
+	at := func(verb Word) Op { return Op{Verb: verb, Target: name}.With(By, pick(g, g.users)) }
+	if g.chance(0.6) {
+		g.add(at(Put))
+	}
+	if verb == Restore && g.chance(0.7) {
+		g.add(at(Trash))
+		g.maybeIdle(0.5)
+	}
+	return at(verb)
 }
 
 // user returns the node at which the next job is submitted.

@@ -87,14 +87,17 @@ const (
 	Cancel  Word = "cancel"
 	Discard Word = "discard" // meshnode job rm
 	Put     Word = "put"     // writes a file of the shared tree
+	Trash   Word = "trash"   // removes such a file
+	Restore Word = "restore" // brings it back
 	Set     Word = "set"     // writes a key
+	Backup  Word = "backup"  // meshnode backup, on the target node
 	Collect Word = "collect" // meshnode gc, on the target node
 	Expire  Word = "expire"  // after the story, all is removed, and the target time passes
 	Await   Word = "await"   // waits until the job runs
 	Idle    Word = "idle"    // waits
 )
 
-// What happens to the target node. Recover undoes all but the last three.
+// What happens to the target node. Recover undoes all but the last four.
 const (
 	Kill    Word = "kill"
 	Stop    Word = "stop" // it shuts down in order
@@ -103,6 +106,7 @@ const (
 	Suspend Word = "suspend" // it sleeps
 	Break   Word = "break"   // every program fails there
 	Pause   Word = "pause"
+	Restart Word = "restart" // meshnode restart --now
 	Join    Word = "join"
 	Drain   Word = "drain"
 	Lose    Word = "lose" // it dies with its disk
@@ -131,8 +135,8 @@ var (
 	sequels      = []Word{Again, Retry, Update}
 	retryOptions = []Word{Fixed, Replace, Resume}
 	funcOptions  = []Word{Durable, Nested}
-	actions      = []Word{Edit, Delete, Rename, Export, Fetch, Watch, Cancel, Discard, Put, Set, Collect, Expire}
-	faults       = []Word{Kill, Stop, Freeze, Cut, Suspend, Break, Pause, Join, Drain, Lose}
+	actions      = []Word{Edit, Delete, Rename, Export, Fetch, Watch, Cancel, Discard, Put, Trash, Restore, Set, Collect, Backup, Expire}
+	faults       = []Word{Kill, Stop, Freeze, Cut, Suspend, Break, Pause, Restart, Join, Drain, Lose}
 
 	jobOptions = []Word{
 		Project, ProjectAll, File, Return, OwnCheckpoint, Array, AtOnce, After, Tries, Priority, Preemptible, Cores, GPU, On,
@@ -146,11 +150,11 @@ var (
 
 // lacks lists the features that a driver cannot play.
 var lacks = map[Driver][]Word{
-	InMesh: {Sandbox, Release},
+	InMesh: {Sandbox, Release, Restart},
 	InProject: {
 		Far, GPUs, Quota, Lite, Service, Schedule, Call, Map, Update, GPU, Ranks, Copies, Word(program.Flaky),
 		Durable, Nested,
-		Put, Set, Expire, Cut, Suspend, Break, Join, Drain, Lose,
+		Put, Trash, Restore, Set, Expire, Cut, Suspend, Break, Join, Drain, Lose,
 	},
 }
 

@@ -1,5 +1,6 @@
 // Package mark holds the signed statements that members make about themselves, and that must outlast
-// their absence: that a node is portable, that it has drained, and that its region ranks portable nodes last.
+// their absence: that a node is portable, that it has drained or restarts, and that its region ranks portable
+// nodes last.
 //
 // A node signs a [Mark] only once it has something to state, so a mesh of stationary nodes has none. A
 // [Set] keeps the newest one of each member on disk, and is safe for concurrent use.
@@ -39,10 +40,21 @@ type Mark struct {
 	Drained bool `cbor:"7,keyasint,omitempty"`
 	// RanksHolders means that the node's region has begun to rank portable nodes last as holders of data.
 	RanksHolders bool `cbor:"8,keyasint,omitempty"`
+	// Restart lasts until the node starts a process that it has not announced.
+	Restart Restart `cbor:"9,keyasint,omitzero"`
+}
+
+// Restart announces a new process that adopts the node's scripts; see scheduler.Restart.
+type Restart struct {
+	Boot  uint64 `cbor:"1,keyasint"`
+	Until int64  `cbor:"2,keyasint"` // the mesh's Unix time at which coordinators stop waiting
+	Done  bool   `cbor:"3,keyasint,omitempty"`
 }
 
 // says reports whether a mark differs from having none.
-func (m Mark) says() bool { return m.Portable || m.Drained || m.RanksHolders }
+func (m Mark) says() bool {
+	return m != Mark{Mesh: m.Mesh, Node: m.Node, Version: m.Version, Name: m.Name, Region: m.Region}
+}
 
 func sign(m Mark, key crypto.PrivKey) (protocol.Signed, error) {
 	body := protocol.Encode(m)

@@ -34,6 +34,7 @@ type Config struct {
 	Key  crypto.PrivKey
 	// Self is what this node states in this run. Version and RanksHolders continue from the last one.
 	Self     Mark
+	Boot     uint64 // of this run
 	IsMember func(peer.ID) bool
 	// Changed is called after each change but those of Load, and told whether this node's mark is new.
 	Changed func(own bool)
@@ -57,6 +58,7 @@ type Set struct {
 type state struct {
 	records   map[peer.ID]record
 	portables map[peer.ID]bool
+	restarts  map[peer.ID]Restart
 }
 
 type record struct {
@@ -83,6 +85,9 @@ func Load(cfg Config) (*Set, error) {
 	stored, err := datadir.ReadList[protocol.Signed](cfg.Dir, datadir.MarksFile, "marks")
 	records := map[peer.ID]record{}
 	s.merge(records, stored)
+	if announced := records[s.self.Node].Restart; announced.Boot == cfg.Boot {
+		s.self.Restart = announced
+	}
 	if s.restate(records) {
 		s.save(records)
 	}
@@ -95,6 +100,12 @@ func (s *Set) Of(id peer.ID) Mark { return s.state.Load().records[id].Mark }
 
 // Portables returns the nodes that are portable, or nil. The caller must not change the map.
 func (s *Set) Portables() map[peer.ID]bool { return s.state.Load().portables }
+
+// Restarts returns the last announcement of each node whose process has one. The caller must not change the map.
+func (s *Set) Restarts() map[peer.ID]Restart { return s.state.Load().restarts }
+
+// SetRestart states this node's restart.
+func (s *Set) SetRestart(r Restart) { s.amend(func(m *Mark) { m.Restart = r }) }
 
 // SetDrained states whether this node has drained.
 func (s *Set) SetDrained(on bool) { s.amend(func(m *Mark) { m.Drained = on }) }
@@ -207,8 +218,11 @@ func (s *Set) save(records map[peer.ID]record) {
 }
 
 func (s *Set) publish(records map[peer.ID]record) {
-	next := &state{records: records}
+	next := &state{records: records, restarts: map[peer.ID]Restart{}}
 	for id, r := range records {
+		if r.Restart.Boot != 0 {
+			next.restarts[id] = r.Restart
+		}
 		if !r.Portable {
 			continue
 		}

@@ -15,6 +15,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peerstore"
 
 	"github.com/meshnode/meshnode/internal/base/lifetime"
+	"github.com/meshnode/meshnode/internal/base/sorting"
 	"github.com/meshnode/meshnode/internal/core/net/mesh/link"
 )
 
@@ -154,7 +155,7 @@ func (b *Bridge) trim() {
 			unused = append(unused, c)
 		}
 	}
-	slices.SortFunc(unused, func(x, y network.Conn) int { return x.Stat().Opened.Compare(y.Stat().Opened) })
+	sorting.By(unused, func(x, y network.Conn) int { return x.Stat().Opened.Compare(y.Stat().Opened) })
 	for _, c := range unused[:max(0, len(unused)-maxForeign)] {
 		_ = c.Close()
 	}

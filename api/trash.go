@@ -1,0 +1,31 @@
+package api
+
+import (
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+)
+
+// TrashEntry is what one action has taken out of the shared tree: a file that was removed or overwritten, a link, or
+// a directory with its contents.
+type TrashEntry struct {
+	// ID tells the entry from the others of its path.
+	ID   string   `json:"id"`
+	Path string   `json:"path"`
+	Kind FileKind `json:"kind"`
+	// Overwritten means that a newer version took its place.
+	Overwritten bool      `json:"overwritten"`
+	Removed     time.Time `json:"removed"`
+	Expires     time.Time `json:"expires"`
+	By          peer.ID   `json:"by"` // the node that removed it
+	Files       int       `json:"files"`
+	Bytes       int64     `json:"bytes"`
+	// Missing counts the files whose content no live node has. Nodes drop it when they are short of space.
+	Missing int `json:"missing"`
+}
+
+// RestoreOptions configures Tree.Restore.
+type RestoreOptions struct {
+	ID    string `json:"id,omitempty"`    // of a TrashEntry; the default is the latest
+	Force bool   `json:"force,omitempty"` // replace files, which then go to the trash
+}

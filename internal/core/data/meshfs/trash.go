@@ -1,0 +1,180 @@
+package meshfs
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/base/fanout"
+	"github.com/meshnode/meshnode/internal/base/lifetime"
+	"github.com/meshnode/meshnode/internal/base/sorting"
+	"github.com/meshnode/meshnode/internal/core/data/meshfs/namespace"
+	"github.com/meshnode/meshnode/internal/core/data/trash"
+	"github.com/meshnode/meshnode/protocol"
+)
+
+// itemOf returns the item for an entry. Two operations that remove the same version write the same item.
+func itemOf(e namespace.Entry, removed time.Time) trash.Item {
+	dot := e.Versions[0].Dot
+	return trash.Item{Version: dot.Actor ^ uint64(dot.At), Info: e.Info, Removed: removed}
+}
+
+// addToTrash writes an item, and drops an earlier one of its path if that has too many.
+func (t *Tree) addToTrash(ctx context.Context, item trash.Item) (err error) {
+	for try := 1; ; try++ {
+		_, err = t.cfg.Entries.Put(ctx, item.Name(), item.Encode())
+		if !errors.Is(err, api.ErrMaybe) || try == forgetTries || !lifetime.Sleep(ctx, forgetWait) {
+			break
+		}
+	}
+	if err != nil {
+		return err
+	}
+	if surplus, found := t.versions.Add(item); found {
+		t.logFailure(ctx, "failed to drop an old version from the trash", t.dropItem(ctx, surplus))
+	}
+	return nil
+}
+
+func (t *Tree) dropItem(ctx context.Context, name protocol.EntryName) error {
+	_, err := t.cfg.Entries.Change(ctx, name, func(*protocol.Entry) (*protocol.Entry, error) { return &protocol.Entry{Deleted: true}, nil })
+	return err
+}
+
+// trashReplaced adds to the trash those of a path's earlier entries that a write has replaced. The write stands even
+// if that fails. An empty file is not worth keeping, because many programs create one before they write.
+func (t *Tree) trashReplaced(ctx context.Context, earlier []namespace.Entry, state protocol.FileState, written api.FileInfo) {
+	for _, e := range earlier {
+		stays := slices.ContainsFunc(state.Versions, func(v protocol.FileVersion) bool { return e.Has(v.Dot) })
+		isEmpty := e.Info.Size == 0 && e.Info.Kind != api.KindLink
+		if stays || isEmpty || isSame(e.Info, written) {
+			continue
+		}
+		item := itemOf(e, t.cfg.Clock())
+		item.Replaced = true
+		if err := t.addToTrash(ctx, item); err != nil {
+			t.cfg.Logger.Warn("failed to keep the overwritten version of a file in the trash", "path", e.Info.Path, "error", err)
+		}
+	}
+}
+
+// isSame reports whether two entries have the same content.
+func isSame(a, b api.FileInfo) bool {
+	return a.Kind == b.Kind && a.CID == b.CID && a.Target == b.Target
+}
+
+// selectTrash returns the removals that a path or a pattern selects; see trash.Select.
+func (t *Tree) selectTrash(ctx context.Context, pattern string) (map[string][]*trash.Removal, error) {
+	clean, err := namespace.Clean(pattern)
+	if err != nil {
+		return nil, err
+	}
+	stored, err := t.cfg.Entries.ListLive(ctx, protocol.SpacePins, "")
+	if err != nil {
+		return nil, pathError("list", clean, err)
+	}
+	var items []trash.Item
+	now := t.cfg.Clock()
+	for _, key := range slices.Sorted(maps.Keys(stored)) {
+		if item, ok := trash.Decode(stored[key], now); ok {
+			items = append(items, item)
+		}
+	}
+	return trash.Select(trash.Group(items), clean), nil
+}
+
+// listTrash is like selectTrash, but returns one list, the latest first.
+func (t *Tree) listTrash(ctx context.Context, pattern string) (all []*trash.Removal, _ error) {
+	byPath, err := t.selectTrash(ctx, pattern)
+	for _, removals := range byPath {
+		all = append(all, removals...)
+	}
+	sorting.By(all, func(a, b *trash.Removal) int { return cmp.Or(b.At.Compare(a.At), strings.Compare(a.Path, b.Path)) })
+	return all, err
+}
+
+// Trash lists the trash at and below a path or a pattern, the latest first.
+func (t *Tree) Trash(ctx context.Context, pattern string) ([]api.TrashEntry, error) {
+	removals, err := t.listTrash(ctx, pattern)
+	if err != nil {
+		return nil, err
+	}
+	missing, err := t.missingContent(ctx, itemsOf(removals))
+	return describeRemovals(removals, missing), err
+}
+
+// EmptyTrash deletes what Trash would list, and returns that.
+func (t *Tree) EmptyTrash(ctx context.Context, pattern string) ([]api.TrashEntry, error) {
+	removals, err := t.listTrash(ctx, pattern)
+	if err == nil {
+		err = t.dropItems(ctx, itemsOf(removals))
+	}
+	if err != nil {
+		return nil, err
+	}
+	if len(removals) > 0 {
+		t.cfg.Replicas.Space.ReclaimAll(ctx)
+	}
+	return describeRemovals(removals, nil), nil
+}
+
+func (t *Tree) dropItems(ctx context.Context, items []trash.Item) error {
+	return fanout.Do(ctx, parallelNames, items, func(ctx context.Context, item trash.Item) error {
+		return pathError("remove", item.Info.Path, t.dropItem(ctx, item.Name()))
+	})
+}
+
+func itemsOf(removals []*trash.Removal) (items []trash.Item) {
+	for _, r := range removals {
+		items = append(items, r.Items...)
+	}
+	return items
+}
+
+// missingContent returns the content of some items that no live node has.
+func (t *Tree) missingContent(ctx context.Context, items []trash.Item) (map[protocol.CID]bool, error) {
+	infos := make([]api.FileInfo, len(items))
+	for i, item := range items {
+		infos[i] = item.Info
+	}
+	suspects, err := t.withoutHolder(ctx, infos)
+	if err == nil { // a busy holder may have been late
+		suspects, err = t.withoutHolder(ctx, suspects)
+	}
+	missing := map[protocol.CID]bool{}
+	for _, info := range suspects {
+		missing[info.CID] = true
+	}
+	return missing, err
+}
+
+func describeRemovals(removals []*trash.Removal, missing map[protocol.CID]bool) []api.TrashEntry {
+	all := make([]api.TrashEntry, len(removals))
+	for i, r := range removals {
+		first := r.Items[0]
+		e := api.TrashEntry{ID: r.ID(), Path: r.Path, Kind: api.KindFolder, Removed: r.At, By: first.By, Overwritten: first.Replaced}
+		e.Expires = first.Expires()
+		for _, item := range r.Items {
+			if item.Info.Path == r.Path {
+				e.Kind = item.Info.Kind
+			}
+			if item.Expires().Before(e.Expires) {
+				e.Expires = item.Expires()
+			}
+			if item.Info.Kind == api.KindFile {
+				e.Files++
+				e.Bytes += item.Info.Size
+			}
+			if missing[item.Info.CID] {
+				e.Missing++
+			}
+		}
+		all[i] = e
+	}
+	return all
+}

@@ -1,0 +1,128 @@
+package trash
+
+import (
+	"fmt"
+	"reflect"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/protocol"
+)
+
+var epoch = time.Unix(1_800_000_000, 0)
+
+func itemAt(second int, kind api.FileKind, name string) Item {
+	removed := epoch.Add(time.Duration(second) * time.Second)
+	return Item{Version: uint64(second), Removed: removed, Info: api.FileInfo{Path: name, Kind: kind, ModTime: epoch}}
+}
+
+func entryOf(i Item) *protocol.Entry { return &protocol.Entry{EntryName: i.Name(), Value: i.Encode()} }
+
+func TestDecode(t *testing.T) {
+	item := itemAt(1, api.KindLink, "/a/b")
+	item.Root, item.Info.Target = "/a", "c"
+	if got, ok := Decode(entryOf(item), epoch); !ok || !reflect.DeepEqual(got, item) {
+		t.Errorf("got %+v, %v; want %+v", got, ok, item)
+	}
+	if _, ok := Decode(entryOf(item), item.Expires()); ok {
+		t.Error("an expired item is valid")
+	}
+
+	for what, spoil := range map[string]func(*Item){
+		"an unclean path":      func(i *Item) { i.Info.Path = "/a/../b" },
+		"a root inside a name": func(i *Item) { i.Info.Path = "/ab" },
+		"a negative size":      func(i *Item) { i.Info.Size = -1 },
+		"a time far ahead":     func(i *Item) { i.Removed = epoch.Add(2 * KeepFor) },
+		"a file without a CID": func(i *Item) { i.Info.Kind = api.KindFile },
+	} {
+		spoiled := item
+		spoil(&spoiled)
+		if _, ok := Decode(entryOf(spoiled), epoch); ok {
+			t.Errorf("an item with %s is valid", what)
+		}
+	}
+}
+
+// TestGroup removes a directory entry by entry, as rm does in a mount.
+func TestGroup(t *testing.T) {
+	removals := Group([]Item{
+		itemAt(0, api.KindLink, "/d/long ago"),
+		itemAt(1000, api.KindLink, "/d/a"),
+		itemAt(1050, api.KindLink, "/d/sub/b"),
+		itemAt(1100, api.KindFolder, "/d/sub"),
+		itemAt(1101, api.KindLink, "/other"),
+		itemAt(1102, api.KindFolder, "/d"),
+	})
+	describe := func(removals []*Removal) (all []string) {
+		for _, r := range removals {
+			all = append(all, fmt.Sprint(r.Path, " ", len(r.Items)))
+		}
+		return all
+	}
+	if got, want := describe(removals), []string{"/d 4", "/other 1", "/d/long ago 1"}; !slices.Equal(got, want) {
+		t.Errorf("the removals are %q, want %q", got, want)
+	}
+	if got, want := describe(Select(removals, "/d/s*")["/d/sub"]), []string{"/d/sub 2"}; !slices.Equal(got, want) {
+		t.Errorf("a pattern selects %q, want %q", got, want)
+	}
+}
+
+// TestVersions saves a file every hour for three days.
+func TestVersions(t *testing.T) {
+	var v Versions
+	var hours []int
+	names := map[protocol.EntryName]int{}
+	for hour := range 72 {
+		item := itemAt(hour*3600, api.KindLink, "/plan")
+		item.Replaced = true
+		names[item.Name()] = hour
+		hours = append(hours, hour)
+		if surplus, found := v.Add(item); found {
+			hours = slices.DeleteFunc(hours, func(h int) bool { return h == names[surplus] })
+		}
+	}
+	if want := []int{0, 24, 48, 69, 70, 71}; !slices.Equal(hours, want) {
+		t.Errorf("the versions of the hours %v stay, want %v", hours, want)
+	}
+}
+
+func TestChoose(t *testing.T) {
+	within := func(second int, kind api.FileKind, name string) Item {
+		item := itemAt(second, kind, name)
+		item.Root = "/d"
+		return item
+	}
+	for what, c := range map[string]struct {
+		items []Item
+		want  []string
+	}{
+		"an interrupted removal is repeated": {
+			[]Item{within(1, api.KindLink, "/d/a"), within(500, api.KindLink, "/d/b"), within(500, api.KindFolder, "/d")},
+			[]string{"/d", "/d/a", "/d/b"},
+		},
+		"the folder is removed twice": {
+			[]Item{within(1, api.KindLink, "/d/a"), within(1, api.KindFolder, "/d"), within(9, api.KindFolder, "/d")},
+			[]string{"/d"},
+		},
+		"a new folder of that name loses a file": {
+			[]Item{within(1, api.KindLink, "/d/a"), within(1, api.KindFolder, "/d"), itemAt(9, api.KindLink, "/d/.swp")},
+			[]string{"/d", "/d/a"},
+		},
+		"the folder stays": {
+			[]Item{itemAt(1, api.KindLink, "/d/a"), itemAt(2, api.KindLink, "/d/b"), itemAt(3, api.KindLink, "/d/a")},
+			[]string{"/d/a", "/d/b"},
+		},
+	} {
+		var got []string
+		for _, r := range Choose("/d", Select(Group(c.items), "/d")["/d"], api.RestoreOptions{}) {
+			for _, item := range r.Items {
+				got = append(got, item.Info.Path)
+			}
+		}
+		if slices.Sort(got); !slices.Equal(got, c.want) {
+			t.Errorf("%s: a restore brings back %q, want %q", what, got, c.want)
+		}
+	}
+}
