@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"sync"
 	"time"
 
@@ -88,7 +89,8 @@ func (p *publisher) advance(root protocol.CID) (record, error) {
 // defend keeps the run's record the newest until ctx is canceled. A run that has resumed begins at once,
 // because the run whose checkpoint it has may still be alive, and withdraw.
 func (p *publisher) defend(ctx context.Context, resumed bool) {
-	if !resumed && !lifetime.Sleep(ctx, maintainEvery) {
+	// The runs of an array start together. A random phase keeps them from asking their witnesses all at once.
+	if !resumed && !lifetime.Sleep(ctx, maintainEvery/2+rand.N(maintainEvery)) {
 		return
 	}
 	var err error
