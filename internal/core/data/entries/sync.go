@@ -141,7 +141,8 @@ func (ae *antiEntropy) pushPage(
 		if len(theirs) == 0 && more {
 			return false // the rest belongs to the next page
 		}
-		if len(theirs) > 0 && theirs[0].Name == mine.Name {
+		isShared := len(theirs) > 0 && theirs[0].Name == mine.Name
+		if isShared {
 			other := theirs[0]
 			theirs = theirs[1:]
 			if !supersedes(mine, other) {
@@ -152,7 +153,12 @@ func (ae *antiEntropy) pushPage(
 			}
 		}
 		var records protocol.Records
-		if records, failed = ae.store.Records(mine.Name); failed == nil && !out.add(records) {
+		records, failed = ae.store.Records(mine.Name)
+		switch {
+		case failed != nil || len(records) == 0:
+		case !isShared && ae.local.expired(records.Entry()): // the peer would refuse it in every round
+			failed = ae.store.Drop(storage.VersionOf(records))
+		case !out.add(records):
 			flush()
 			out.add(records)
 		}

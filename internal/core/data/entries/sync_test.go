@@ -273,3 +273,31 @@ func TestExpiry(t *testing.T) {
 		t.Errorf("the deleted key is %+v, %v", e, err)
 	}
 }
+
+// Replicas drop expired entries at different times. One that is late must not offer them in every round until then.
+func TestExpirySpreadsInOneRound(t *testing.T) {
+	nodes, _ := newRegion(t, 3)
+	old := protocol.Stamp{At: time.Now().Add(-backupAge - time.Hour).UnixMicro()}
+	store(t, nodes[0], &protocol.Entry{EntryName: key("live"), Stamp: old}, &protocol.Entry{EntryName: key("deleted"), Deleted: true, Stamp: old})
+	rounds := func() {
+		for _, e := range nodes {
+			e.antiEntropy.round(t.Context())
+		}
+	}
+	for _, e := range nodes {
+		e.antiEntropy.expiredAt = time.Now()
+	}
+	rounds()
+	if got := nodes[2].Count(); got != 2 {
+		t.Fatalf("before the expiry, a replica has %d entries", got)
+	}
+
+	nodes[0].antiEntropy.expiredAt = time.Time{}
+	rounds()
+	rounds() // the first has only advanced the horizon of one replica
+	for i, e := range nodes {
+		if got := e.Count(); got != 1 {
+			t.Errorf("replica %d has %d entries", i, got)
+		}
+	}
+}
