@@ -79,7 +79,7 @@ func (f *forecast) acceptPromised(preemptible bool) {
 		}
 	}
 	byNumber := func(a, b reservation) int { return cmp.Or(cmp.Compare(a.id, b.id), cmp.Compare(a.by, b.by)) }
-	for _, id := range slices.SortedFunc(maps.Keys(w.reserved), byNumber) {
+	for _, id := range sorting.Collect(maps.Keys(w.reserved), byNumber) {
 		if w.reserved[id].givesWay != preemptible {
 			continue
 		}

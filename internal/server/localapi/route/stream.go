@@ -195,17 +195,41 @@ func transfer[Q, A any](pattern string) Transfer[Q, A] {
 
 // Handle serves the route with f.
 func (t Transfer[Q, A]) Handle(mux *http.ServeMux, f func(context.Context, Q, api.Progress) (A, error)) {
-	Watch[Q, progress, A](t).Handle(mux, func(ctx context.Context, q Q, report func(progress)) (A, error) {
-		return f(ctx, q, func(done, total int64) { report(progress{done, total}) })
+	t.Route.register(mux, func(w http.ResponseWriter, r *http.Request) {
+		var q Q
+		if t.Route.accept(w, r, &q) {
+			serveTransfer(w, r, &q, func(report api.Progress) (any, error) { return f(r.Context(), q, report) })
+		}
 	})
 }
 
 // Call calls the route. Report may be nil.
-func (t Transfer[Q, A]) Call(ctx context.Context, conn Conn, q Q, report api.Progress) (A, error) {
-	return Watch[Q, progress, A](t).Call(ctx, conn, q, func(p progress) {
-		if report != nil {
+func (t Transfer[Q, A]) Call(ctx context.Context, conn Conn, q Q, report api.Progress) (a A, err error) {
+	err = t.Route.followTransfer(ctx, conn, &q, &a, report)
+	return a, err
+}
+
+// serveTransfer is serveWatch for a Transfer. Like followTransfer, it is not inlined, because the compiler would copy
+// it for every route.
+//
+//go:noinline
+func serveTransfer(w http.ResponseWriter, r *http.Request, q any, work func(api.Progress) (any, error)) {
+	serveWatch(w, r, q, func(report func(any)) (any, error) {
+		return work(func(done, total int64) { report(progress{done, total}) })
+	})
+}
+
+// followTransfer is follow for a Transfer.
+//
+//go:noinline
+func (r Route) followTransfer(ctx context.Context, conn Conn, q, result any, report api.Progress) error {
+	return r.follow(ctx, conn, q, result, func(data []byte) error {
+		var p progress
+		err := r.unmarshal(data, &p)
+		if err == nil && report != nil {
 			report(p.Done, p.Total)
 		}
+		return err
 	})
 }
 
