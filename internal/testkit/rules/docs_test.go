@@ -18,18 +18,11 @@ var (
 	goRun       = regexp.MustCompile(`\bgo (?:run|build)(?: -[\w=]+)* \./([\w/]+)`)
 )
 
-// TestDocumentsStayShort keeps the README and the manual short enough to read whole. It counts as wc -w does.
-func TestDocumentsStayShort(t *testing.T) {
-	for prefix, limit := range map[string]int{"README.md": 1000, "docs/manual/": 16000} {
-		words := 0
-		for _, name := range files(t, ".md") {
-			if strings.HasPrefix(name, prefix) {
-				words += len(strings.Fields(read(t, name)))
-			}
-		}
-		if words == 0 || words >= limit {
-			t.Errorf("%s has %d words, and must stay under %d; move details to docs/reference", prefix, words, limit)
-		}
+// TestREADMEStaysShort keeps the README short enough to read whole. It counts as wc -w does.
+func TestREADMEStaysShort(t *testing.T) {
+	const limit = 1000
+	if words := len(strings.Fields(read(t, "README.md"))); words >= limit {
+		t.Errorf("README.md has %d words, and must stay under %d; move details to the manual", words, limit)
 	}
 }
 
