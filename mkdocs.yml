@@ -149,6 +149,7 @@ nav:
           - reference/events.md
           - reference/sandbox.md
           - reference/networks.md
+          - reference/people.md
           - reference/restarts.md
           - reference/upgrades.md
       - Go:

@@ -16,6 +16,7 @@ type Invitation struct {
 	Joined []peer.ID `json:"joined"` // the nodes that have used it
 	Made   time.Time `json:"made"`
 	Until  time.Time `json:"until"`
+	Person string    `json:"person,omitempty"` // see InviteOptions
 }
 
 // Admission describes a member's certificate, or its removal.
@@ -27,6 +28,8 @@ type Admission struct {
 	Removed   *Removal  `json:"removed,omitempty"`
 	// FormerRoles are those for which a removed member's jobs are still trusted, unless it was compromised.
 	FormerRoles []string `json:"former_roles,omitempty"`
+	Ownership
+	Ephemeral bool `json:"ephemeral,omitempty"` // see InviteOptions
 }
 
 // Removal describes the removal of a member.
@@ -52,6 +55,8 @@ type Removed struct {
 	Told  int       `json:"told"`   // the members that confirmed it; others learn of it when they return
 	Live  int       `json:"live"`   // the members that were asked
 	LetIn []peer.ID `json:"let_in"` // the members that it invited, which remain
+	// Accepted lists the machines that a compromised member has accepted for a person, which remain that person's.
+	Accepted []peer.ID `json:"accepted,omitempty"`
 	// Jobs lists the jobs of the removed members that had not ended.
 	Jobs []OrphanedJob `json:"jobs,omitempty"`
 	// JobsError says why Jobs may be incomplete.

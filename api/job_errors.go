@@ -14,8 +14,8 @@ var (
 	ErrJobFailed = errors.New("the job ended without a result")
 	// ErrEnded reports that the job has ended and can no longer be changed.
 	ErrEnded = errors.New("the job has ended already")
-	// ErrNotSubmitter reports that this node has neither submitted the job nor the admin role.
-	ErrNotSubmitter = errors.New("only the job's submitter or an admin may do this")
+	// ErrNotSubmitter reports that this node may not act for the job's owner, and lacks the admin role.
+	ErrNotSubmitter = errors.New("only the job's owner or an admin may do this")
 	// ErrNoCapableNode reports that no live node can run one of the job's programs.
 	ErrNoCapableNode = errors.New("no live node can run this program")
 	// ErrOldMembers reports that a job uses a feature that all storing members must know, and some do not.

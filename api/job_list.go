@@ -10,6 +10,8 @@ import (
 type JobQuery struct {
 	Name      string
 	Submitter peer.ID
+	// Person selects the jobs of all machines of that person, including removed ones.
+	Person string
 	// States are the words of meshnode job ls --state, of which a job must have one.
 	States []string
 	// Since leaves out the jobs that ended before it.

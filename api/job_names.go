@@ -25,6 +25,7 @@ type ResolvedJob struct {
 	// Name and Submitter are empty for a whole ID, except with UseLoad.
 	Name      string  `json:"name,omitempty"`
 	Submitter peer.ID `json:"submitter,omitempty"`
+	Person    string  `json:"person,omitempty"` // the submitter's owner, if it has one
 	// Note tells the user which job was chosen, if that may be a surprise.
 	Note string `json:"note,omitempty"`
 	// Explicit reports that the caller gave MEMBER/NAME, an ID or the start of an ID.
@@ -32,7 +33,7 @@ type ResolvedJob struct {
 	// Ambiguous reports that the caller has no known job of this name, and either several members use it or a
 	// node did not answer. UseEnd would fail.
 	Ambiguous bool `json:"ambiguous"`
-	// Trusted reports that the submitter is this node, or has a role with which it can already run code in
+	// Trusted reports that the submitter has this node's owner, or a role with which it can already run code in
 	// this node's Python programs. It is set only with UseLoad.
 	Trusted bool `json:"trusted"`
 }

@@ -28,7 +28,8 @@ type JobStatus struct {
 	Error      string          `json:"error"`
 
 	Submitter  peer.ID `json:"submitter"`
-	Copies     int     `json:"copies"` // replication factor in effect
+	Person     string  `json:"person,omitempty"` // the submitter's owner, if it has one
+	Copies     int     `json:"copies"`           // replication factor in effect
 	InputBytes int64   `json:"input_bytes"`
 	BytesDone  int64   `json:"bytes_done"` // estimate of the input bytes processed
 	Parts      int     `json:"parts"`      // number of files that Root concatenates

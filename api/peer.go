@@ -76,6 +76,8 @@ type Peer struct {
 	Paused bool `json:"paused"`
 	// Portable reports that the member may sleep or leave at any time, as a laptop does.
 	Portable bool `json:"portable"`
+	// Person is the member's owner, if it has one.
+	Person string `json:"person,omitempty"`
 	// Outdated reports that the member is live and stores data, and that its release causes ErrOldMembers.
 	Outdated bool `json:"outdated,omitempty"`
 	// LastSeen is the time of the last contact. It is nil for members of other regions.
@@ -142,4 +144,8 @@ type InviteOptions struct {
 	For time.Duration `json:"for,omitempty"`
 	// Nodes is the number of nodes that the token admits. The default is 1.
 	Nodes int `json:"nodes,omitempty"`
+	// Person makes the joining node ask to belong to that person. The token counts as this node's acceptance.
+	Person string `json:"person,omitempty"`
+	// Ephemeral admits rented machines, with only the role work. Other nodes forget one after an hour of silence.
+	Ephemeral bool `json:"ephemeral,omitempty"`
 }

@@ -8,6 +8,8 @@ import (
 
 // Status describes a node.
 type Status struct {
+	Ownership
+
 	ID       peer.ID  `json:"id"`
 	Name     string   `json:"name"`
 	Dir      string   `json:"dir"`

@@ -19,7 +19,7 @@ import (
 type InviteOptions = api.InviteOptions
 
 // Invite creates a token that admits one node to the mesh, or o.Nodes of them. It fails with
-// ErrNotAdmin and ErrInput.
+// ErrNotAdmin and ErrInput, and for a person with ErrOldMembers.
 func (n *Node) Invite(o InviteOptions) (string, error) {
 	return n.core.Invite(o)
 }
@@ -35,6 +35,7 @@ func (n *Node) Invitations() ([]Invitation, error) {
 		out[i] = Invitation{
 			ID: x.Key, Roles: x.Roles, Nodes: x.Nodes, Joined: nonNil(used[x.Key]),
 			Made: time.Unix(x.Made, 0).UTC(), Until: time.Unix(x.Until, 0).UTC(),
+			Person: n.core.Mesh.People().PersonOfToken(x.Key, n.ID()),
 		}
 	}
 	return out, err

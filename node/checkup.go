@@ -75,6 +75,7 @@ func (n *Node) Checkup(ctx context.Context) []Finding {
 	}
 	f.Pause = n.core.Pause.State()
 	f.Peers = n.Peers()
+	f.Ownership = n.core.Mesh.People().Ownership(n.ID())
 	f.Store = checkup.InspectStore(n.cfg.Dir)
 	f.Store.Blocks, f.Store.Bytes = n.core.Store.Stats()
 	f.Store.Full = n.core.Store.Room()
@@ -97,6 +98,7 @@ func (n *Node) askMembers(ctx context.Context, f *checkup.Facts) checkup.Incompl
 	wg.Go(func() { stalled, allJobs = n.core.Jobs.Stalled(ctx) })
 	wg.Go(func() { f.Actors, allActors = n.features.actors.Unavailable(ctx) })
 	wg.Go(func() { f.Short, allCopies = n.core.Short(ctx) })
+	wg.Go(func() { f.SharedDisks = n.core.Cluster.SharedDisks(ctx) })
 	wg.Go(func() { f.Exposure = n.Exposure(ctx) })
 	if len(n.core.Cluster.Marks().Portables()) > 0 {
 		wg.Go(func() { f.PortableActors = n.features.actors.Needing(ctx, n.core.Cluster.Portable) })

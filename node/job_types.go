@@ -75,7 +75,7 @@ type (
 var (
 	// ErrUnknownJob reports that no reachable live member knows the job.
 	ErrUnknownJob = api.ErrUnknownJob
-	// ErrNotSubmitter reports that this node has neither submitted the job nor the admin role.
+	// ErrNotSubmitter reports that this node may not act for the job's owner, and lacks the admin role.
 	ErrNotSubmitter = api.ErrNotSubmitter
 	// ErrUnknownTask reports that the job has no such task.
 	ErrUnknownTask = api.ErrUnknownTask

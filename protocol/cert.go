@@ -2,6 +2,7 @@ package protocol
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/rand"
 	"encoding/binary"
 	"errors"
@@ -76,7 +77,7 @@ type Cert struct {
 	Roles     []string // sorted
 	NotBefore int64    // seconds since 1970
 	NotAfter  int64    // for an invitation, the last time at which it may admit a member
-	Serial    uint64
+	Serial    uint64   // random, or the hash of an invitation's Terms
 	Issuer    peer.ID
 	// Nodes is the number of members that an invitation may admit. Zero means one.
 	Nodes int
@@ -144,8 +145,15 @@ func (c *Chain) Invite(admin crypto.PrivKey, oneTime peer.ID, roles []string, no
 
 // InviteSeveral is like Invite but lets one key admit up to MaxInvited members.
 func (c *Chain) InviteSeveral(admin crypto.PrivKey, oneTime peer.ID, nodes int, roles []string, now, until time.Time) (*Chain, error) {
+	return c.invite(admin, oneTime, Terms{}, nodes, roles, now, until)
+}
+
+func (c *Chain) invite(admin crypto.PrivKey, oneTime peer.ID, terms Terms, nodes int, roles []string, now, until time.Time) (*Chain, error) {
 	if nodes < 1 || nodes > MaxInvited {
 		return nil, fmt.Errorf("inviting: a token lets in 1 to %d nodes, not %d", MaxInvited, nodes)
+	}
+	if err := terms.Check(roles, nodes); err != nil {
+		return nil, fmt.Errorf("inviting: %w", err)
 	}
 	if nodes == 1 {
 		nodes = 0 // encoded as in the first release
@@ -170,7 +178,7 @@ func (c *Chain) InviteSeveral(admin crypto.PrivKey, oneTime peer.ID, nodes int, 
 	}
 	return c.withRoom().extend(admin, Cert{
 		Mesh: mesh, Subject: oneTime, Invite: true, Roles: sortedRoles(roles),
-		NotBefore: now.Unix(), NotAfter: until.Unix(), Nodes: nodes,
+		NotBefore: now.Unix(), NotAfter: until.Unix(), Nodes: nodes, Serial: terms.serial(oneTime),
 	})
 }
 
@@ -197,7 +205,7 @@ func (c *Chain) extend(key crypto.PrivKey, cert Cert) (*Chain, error) {
 	var serial [8]byte
 	rand.Read(serial[:]) // never fails
 	cert.Issuer = issuer
-	cert.Serial = binary.BigEndian.Uint64(serial[:])
+	cert.Serial = cmp.Or(cert.Serial, binary.BigEndian.Uint64(serial[:]))
 	if err := cert.check(); err != nil {
 		return nil, fmt.Errorf("signing a certificate: %w", err)
 	}

@@ -36,6 +36,7 @@ const (
 	FeatureAllLabels // HeldAnswer.AllLabels
 	FeatureCalls     // also ManifestDelayed
 	FeatureRestarts  // it keeps the claims of a node that has announced its restart
+	FeaturePeople    // it lets a node act for its owner's other nodes
 )
 
 // features gives each feature its level. The releases of levelLabeled state no level, so each of their features
@@ -69,6 +70,7 @@ var features = [...]struct {
 	FeatureAllLabels: {level: 2},
 	FeatureCalls:     {level: LevelCalls},
 	FeatureRestarts:  {level: 2},
+	FeaturePeople:    {level: 2},
 }
 
 // Label returns the label that a job requires in order to run only on nodes with the feature. It is empty if

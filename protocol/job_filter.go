@@ -99,10 +99,12 @@ type JobFilter struct {
 	// Dissent is sorted, and inverts the filter: it selects those of these jobs that fail the other conditions.
 	// With it, a caller learns that a node which listed a job as open has missed its end.
 	Dissent []CID `cbor:"8,keyasint,omitempty"`
+	// Submitters is like Submitter for the machines of a person. Nodes without FeaturePeople ignore it.
+	Submitters []peer.ID `cbor:"9,keyasint,omitempty"`
 }
 
 func (f *JobFilter) bounded() bool {
-	if len(f.Names) > maxFilterNames || f.PerName < 0 {
+	if len(f.Names) > maxFilterNames || f.PerName < 0 || len(f.Submitters) > MaxStay {
 		return false
 	}
 	return len(f.Dissent) <= MaxJobsListed && slices.IsSorted(f.Dissent)
@@ -122,6 +124,8 @@ func (f *JobFilter) isMetBy(b *JobBrief) bool {
 	case f.Phases != 0 && f.Phases&b.Phase == 0:
 		return false
 	case f.Submitter != "" && f.Submitter != b.Submitter:
+		return false
+	case len(f.Submitters) > 0 && !slices.Contains(f.Submitters, b.Submitter):
 		return false
 	case f.RetryOf.Defined() && f.RetryOf != b.RetryOf:
 		return false

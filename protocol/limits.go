@@ -178,6 +178,8 @@ const (
 	LastingLoadProtocol = "/meshnode/load/1"
 	// MarkProtocol distributes the members' marks.
 	MarkProtocol = "/meshnode/mark/1"
+	// PeopleProtocol distributes the records of which person owns which node.
+	PeopleProtocol = "/meshnode/people/1"
 	// AccessProtocol carries SSH to a running script.
 	AccessProtocol = "/meshnode/access/1"
 	// JobProtocol2 carries the same messages without spans, for nodes that lack JobProtocol.

@@ -39,7 +39,8 @@ type Removal struct {
 	Compromised bool
 	At          int64 // seconds since 1970
 	// Stay lists the members that the subject admitted and that remain. Certificate dates cannot
-	// decide this, because the key's holder chooses them.
+	// decide this, because the key's holder chooses them. For the same reason, Stay also lists
+	// the hashes of the subject's statements about people that remain valid.
 	Stay []peer.ID
 	By   peer.ID
 	// ByName is the display name of By.

@@ -51,6 +51,8 @@ type StoreSpace struct {
 	Spare int64 `cbor:"3,keyasint"`
 	// Reserve is the part of Free that background copies do not take. Earlier releases omit it.
 	Reserve int64 `cbor:"4,keyasint,omitempty"`
+	// Disk is equal for the stores of one file system, which fail together. It is 0 if that is unknown.
+	Disk uint64 `cbor:"5,keyasint,omitempty"`
 }
 
 func (s *StoreSpace) bounded() bool {

@@ -41,6 +41,11 @@ func NewToken(chain *Chain, admin crypto.PrivKey, addrs, roles []string, now, un
 
 // NewTokenFor is like NewToken for several nodes.
 func NewTokenFor(nodes int, chain *Chain, admin crypto.PrivKey, addrs, roles []string, now, until time.Time) (*Token, error) {
+	return Terms{}.NewToken(nodes, chain, admin, addrs, roles, now, until)
+}
+
+// NewToken is like NewTokenFor, for an invitation on these terms.
+func (t Terms) NewToken(nodes int, chain *Chain, admin crypto.PrivKey, addrs, roles []string, now, until time.Time) (*Token, error) {
 	public, private, err := ed25519.GenerateKey(nil)
 	if err != nil {
 		return nil, fmt.Errorf("creating a token: %w", err)
@@ -49,7 +54,7 @@ func NewTokenFor(nodes int, chain *Chain, admin crypto.PrivKey, addrs, roles []s
 	if err != nil {
 		return nil, fmt.Errorf("creating a token: %w", err)
 	}
-	invited, err := chain.InviteSeveral(admin, oneTime, nodes, roles, now, until)
+	invited, err := chain.invite(admin, oneTime, t, nodes, roles, now, until)
 	if err != nil {
 		return nil, err
 	}

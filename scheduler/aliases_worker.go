@@ -58,6 +58,10 @@ type (
 	Restarts = worker.Restarts
 	// Started describes a running task.
 	Started = worker.Started
+	// Use is what one task, rank or pool worker holds of a node.
+	Use = worker.Use
+	// Uses describes the running work of a worker, for accounting.
+	Uses = worker.Uses
 	// Worker decides which tasks run on this node, and when.
 	Worker = worker.Worker
 )

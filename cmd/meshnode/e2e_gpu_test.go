@@ -13,9 +13,9 @@ import (
 	"github.com/meshnode/meshnode/internal/testkit/needs"
 )
 
-// withDevices runs a program with a /dev of its own, in which some names imitate the devices of a GPU.
+// withDevices runs a program with a host name and a /dev of its own, in which some names imitate the devices of a GPU.
 const withDevices = `#!/bin/sh
-exec unshare --mount sh -ec 'mount -t tmpfs none $0; cp -a /dev/null /dev/zero /dev/full /dev/*random /dev/tty /dev/fd $0
+exec unshare --mount --uts sh -ec 'hostname box$$; mount -t tmpfs none $0; cp -a /dev/null /dev/zero /dev/full /dev/*random /dev/tty /dev/fd $0
 mkdir $0/shm $0/pts; for name in %s; do cp -a /dev/null $0/$name; done; mount --bind $0 /dev; exec "$@"' %s %s "$@"
 `
 

@@ -2,6 +2,7 @@ package main
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -41,16 +42,23 @@ meshnode start --join TOKEN --sandbox --detach
 meshnode invite --ssh ada@kitchen -- --sandbox --when-idle
 # One token for a whole rack.
 meshnode invite --nodes 20
+# Ada's laptop.
+meshnode invite --person ada --roles submit
+# Machines that are rented for an afternoon.
+meshnode invite --ephemeral --nodes 8
 # A node that may run tasks and store blocks, but not submit.
 meshnode invite --roles work,store --for 1h`,
 		args:  remote.checkArgs,
 		json:  true,
-		check: func(x *invocation) error { return cmp.Or(remote.check(x), checkInvite(o)) },
+		check: func(x *invocation) error { return cmp.Or(remote.check(x), checkInvite(o), checkTerms(x, o)) },
 		onNode: func(x *invocation) error {
 			if remote.Destination != "" {
 				return remote.run(x, o)
 			}
 			token, err := x.node.Invite(x.ctx, o)
+			if err == nil && o.Person != "" {
+				notePersonsMachines(x, o.Person)
+			}
 			if err != nil || x.json {
 				return x.printJSON(map[string]string{"token": token}, err)
 			}
@@ -61,6 +69,8 @@ meshnode invite --roles work,store --for 1h`,
 	o.For = 24 * time.Hour
 	cmd.Flags().Var(flagvalue.Duration(&o.For), "for", "how long the token is valid, at most 90d")
 	cmd.Flags().IntVar(&o.Nodes, "nodes", 1, "number of nodes that may join with the token")
+	cmd.Flags().StringVar(&o.Person, "person", "", "name of the new node's owner")
+	cmd.Flags().BoolVar(&o.Ephemeral, "ephemeral", false, "admit a rented machine, which only runs tasks and may vanish")
 	remote.addFlags(cmd)
 	cmd.SetFlagErrorFunc(explainInviteFlag)
 	cmd.AddCommand(newInviteList(a), newInviteRevoke(a))
@@ -80,6 +90,30 @@ func checkInvite(o node.InviteOptions) error {
 		}
 	}
 	return nil
+}
+
+func checkTerms(x *invocation, o node.InviteOptions) error {
+	if x.changed("person") && o.Person == "" {
+		return errors.New("--person must not be empty")
+	}
+	if o.Ephemeral && len(o.Roles) == 0 {
+		o.Roles = []string{protocol.RoleWork}
+	}
+	return protocol.Terms{Person: o.Person, Ephemeral: o.Ephemeral}.Check(o.Roles, o.Nodes)
+}
+
+// notePersonsMachines says so if a token of this node does not suffice for a person, or if the person would take the name
+// of a node.
+func notePersonsMachines(x *invocation, person string) {
+	self, _ := x.node.Status(x.ctx) // only advice depends on these
+	peers, _, _ := x.node.AllPeers(x.ctx)
+	if self.Person != person && len(machinesOf(x, person)) > 0 {
+		fmt.Fprintf(x.stderr, "meshnode: %s already has a machine, which must accept the new node: meshnode member accept NODE\n", person)
+	}
+	if slices.ContainsFunc(peers, func(p node.Peer) bool { return p.Name == person && p.Person == "" }) {
+		fmt.Fprintf(x.stderr, "meshnode: warning: %[1]s/JOB will mean the person, and no longer the node named %[1]s; "+
+			"if that node is theirs, run there: meshnode member owner %[1]s\n", person)
+	}
 }
 
 func newInviteList(a *app) *cobra.Command {

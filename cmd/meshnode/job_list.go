@@ -54,7 +54,7 @@ meshnode job ls --state running --json | jq -r '.[].job'`,
 	})
 	cmd.Flags().IntVar(&l.query.Limit, "limit", jobsShown, "number of jobs to list")
 	cmd.Flags().BoolVar(&l.all, "all", false, "list all jobs")
-	cmd.Flags().BoolVar(&l.mine, "mine", false, "list only the jobs that this node submitted")
+	cmd.Flags().BoolVar(&l.mine, "mine", false, "list only the jobs of this node, or of its owner's machines")
 	cmd.Flags().StringSliceVar(&l.query.States, "state", nil, "list only the jobs in one of these states, such as open or failed,cancelled")
 	cmd.Flags().StringVar(&l.since, "since", "", "leave out the jobs that ended before this time, such as 2h, 7d or 2030-01-31")
 	return cmd
@@ -87,7 +87,10 @@ func (l *jobListing) run(x *invocation) error {
 		if err != nil {
 			return err
 		}
-		l.query.Submitter = self.ID
+		l.query.Person = self.Person
+		if self.Person == "" {
+			l.query.Submitter = self.ID
+		}
 	}
 	found, err := x.node.FindJobs(x.ctx, l.query)
 	if err != nil {
@@ -114,7 +117,7 @@ func (l *jobListing) run(x *invocation) error {
 func ownerNames(x *invocation, jobs []node.JobStatus) render.Names {
 	names := render.Names{}
 	maps.Copy(names, x.names())
-	if !slices.ContainsFunc(jobs, func(st node.JobStatus) bool { return names[st.Submitter] == "" }) {
+	if !slices.ContainsFunc(jobs, func(st node.JobStatus) bool { return st.Person == "" && names[st.Submitter] == "" }) {
 		return names
 	}
 
@@ -171,7 +174,7 @@ func jobRows(jobs []node.JobStatus, names render.Names, now time.Time) [][]strin
 		s := render.Summarize(st)
 		rows = append(rows, []string{
 			st.Job.String(), render.OrDash(st.Name), s.State, s.Fraction, render.Time(st.Started),
-			names.Short(st.Submitter), render.JobWhere(st, names), render.JobRunTime(st), render.JobElapsed(st, now),
+			names.Owner(st.Owner()), render.JobWhere(st, names), render.JobRunTime(st), render.JobElapsed(st, now),
 			cmp.Or(silenceNote(st, names), nextRunNote(st), reasons[st.Waiting]),
 		})
 	}

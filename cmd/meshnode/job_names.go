@@ -67,13 +67,13 @@ func changeJobs(x *invocation, verb string, do func(text string, job protocol.CI
 }
 
 // confirmOthersJob fails if a bare name has led to another member's job, and the user at a terminal does not agree.
-// Without a terminal it asks nothing, because a user's second machine is another member, and its scripts must work.
+// Without a terminal it asks nothing, because a user's second machine may have no owner, and its scripts must work.
 func (x *invocation) confirmOthersJob(verb, text string, found api.ResolvedJob) error {
 	if !render.CanConfirm(x.in, os.Stderr) {
 		return nil
 	}
 	self, err := x.node.Status(x.ctx)
-	if err != nil || !jobname.IsOthersByBareName(found, text, self.ID) {
+	if err != nil || !jobname.IsOthersByBareName(found, text, self.Owner()) {
 		return err
 	}
 	if render.Confirm(x.ctx, x.in, os.Stderr, fmt.Sprintf("%s another member's job %q?", verb, text)) {

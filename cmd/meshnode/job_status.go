@@ -108,6 +108,9 @@ func jobFacts(st node.JobStatus, d render.Description, known render.Names) [][]s
 		rows.Add("reported", fmt.Sprintf("%d of %d", p.Done, p.Total))
 	}
 	rows.Add("copies", copiesText(st))
+	if st.Person != "" {
+		rows.Add("owner", st.Person)
+	}
 	rows.Add("submitter", known.Of(st.Submitter))
 	rows.Add("started", render.Time(st.Started))
 	rows.Add("finished", render.Time(st.Finished))

@@ -22,11 +22,12 @@ import (
 
 func newMember(a *app) *cobra.Command {
 	return a.define(command{
-		use:         "member",
-		short:       "List and remove members",
-		details:     `A member is a node that has been admitted to the mesh, whether or not it is online.`,
-		example:     "meshnode member ls\nmeshnode member remove laptop",
-		subcommands: []*cobra.Command{newMemberList(a), newMemberRemove(a)},
+		use:   "member",
+		short: "List and remove members, and assign their owners",
+		details: `A member is a node that has been admitted to the mesh, whether or not it is online. The
+nodes of one person share their jobs, the names of those, and one fair share.`,
+		example:     "meshnode member ls\nmeshnode member owner ada\nmeshnode member remove laptop",
+		subcommands: []*cobra.Command{newMemberList(a), newMemberOwner(a), newMemberAccept(a), newMemberRemove(a)},
 	})
 }
 
@@ -36,21 +37,23 @@ func newMemberList(a *app) *cobra.Command {
 		aliases: []string{"list"},
 		short:   "List members and their roles",
 		details: `The list shows each member's roles, certificate expiry and inviter, as known to this node,
-followed by removed members. To see which nodes are online, use meshnode peer ls.`,
+followed by removed members. PERSON appears once a node has an owner, or asks for one. To see
+which nodes are online, use meshnode peer ls.`,
 		example: "meshnode member ls\nmeshnode member ls --json | jq -r '.[] | select(.roles | index(\"admin\")) | .id'",
 		json:    true,
 		onNode: func(x *invocation) error {
+			known := x.names() // first, so that the node learns which ephemeral members of other regions are alive
 			all, err := route.Members.Call(x.ctx, x.node, route.None{})
 			if err != nil || x.json {
 				return x.printJSON(all, err)
 			}
-			return x.table(memberRows(all, x.names()))
+			return x.table(memberRows(all, known))
 		},
 	})
 }
 
 func memberRows(all []node.Admission, known render.Names) [][]string {
-	rows := [][]string{{"MEMBER", "ROLES", "UNTIL", "INVITED BY"}}
+	rows := [][]string{{"MEMBER", "ROLES", "UNTIL", "INVITED BY", "PERSON"}}
 	var out [][]string
 	for _, m := range all {
 		if r := m.Removed; r != nil {
@@ -60,6 +63,7 @@ func memberRows(all []node.Admission, known render.Names) [][]string {
 			}
 			out = append(out, []string{
 				render.Names{m.ID: r.Name}.Of(m.ID), what, r.At.Local().Format(time.DateOnly), "removed by " + render.Names{r.By: r.ByName}.Of(r.By),
+				ownershipText(m.Ownership),
 			})
 			continue
 		}
@@ -67,9 +71,20 @@ func memberRows(all []node.Admission, known render.Names) [][]string {
 		if m.Until.Equal(protocol.Never()) {
 			until = "-"
 		}
-		rows = append(rows, []string{known.Of(m.ID), strings.Join(m.Roles, ","), until, inviterText(m.InvitedBy, known)})
+		roles := strings.Join(m.Roles, ",")
+		if m.Ephemeral {
+			roles += " (ephemeral)"
+		}
+		rows = append(rows, []string{known.Of(m.ID), roles, until, inviterText(m.InvitedBy, known), ownershipText(m.Ownership)})
 	}
-	return append(rows, out...)
+
+	rows = append(rows, out...)
+	if !slices.ContainsFunc(all, func(m node.Admission) bool { return m.Ownership != node.Ownership{} }) {
+		for i, row := range rows {
+			rows[i] = row[:len(row)-1]
+		}
+	}
+	return rows
 }
 
 func inviterText(id peer.ID, known render.Names) string {
@@ -99,13 +114,9 @@ meshnode member remove laptop --compromised --with-invited`,
 		json: true,
 		onNode: func(x *invocation) error {
 			known := x.names()
-			all, err := route.Members.Call(x.ctx, x.node, route.None{})
+			id, err := findMember(x, x.args[0], known)
 			if err != nil {
 				return err
-			}
-			id, err := resolve.Member(x.args[0], all, known)
-			if err != nil {
-				return clierr.WithHint(err, "list the members with: "+x.Command()+" member ls")
 			}
 			got, err := route.RemoveMember.Call(x.ctx, x.node, route.Removal{ID: id, RemoveOptions: o})
 			if err != nil || x.json {
@@ -126,10 +137,25 @@ meshnode member remove laptop --compromised --with-invited`,
 	return cmd
 }
 
+func findMember(x *invocation, text string, known render.Names) (peer.ID, error) {
+	all, err := route.Members.Call(x.ctx, x.node, route.None{})
+	if err != nil {
+		return "", err
+	}
+	id, err := resolve.Member(text, all, known)
+	if err != nil {
+		return "", clierr.WithHint(err, "list the members with: "+x.Command()+" member ls")
+	}
+	return id, nil
+}
+
 func removedText(who string, got node.Removed, known render.Names) string {
 	text := "removed " + who + ": " + notifiedText(got)
 	if len(got.LetIn) > 0 {
 		text += "it invited " + known.List(got.LetIn) + ", who remain members; remove any that you do not recognize\n"
+	}
+	if len(got.Accepted) > 0 {
+		text += "it accepted " + known.List(got.Accepted) + ", which keep their owners; remove any that you do not recognize, with --compromised\n"
 	}
 	return text
 }

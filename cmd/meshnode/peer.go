@@ -37,7 +37,7 @@ func newPeerList(a *app) *cobra.Command {
 over ten minutes, or since this node started). LOAD shows running and queued tasks over
 slots, as in 3+5/4.
 EXEC shows how native commands run: sandbox, sandbox+net (with the network on request),
-full (--allow-exec) or no. REGION, PORTABLE and LABELS appear only when they are in use.
+full (--allow-exec) or no. PERSON, REGION, PORTABLE and LABELS appear only when in use.
 
 LINK shows whether the connection is direct, relayed by a member or through a proxy, or why
 it is missing. It appears with --wide, and whenever some link is not direct.`,
@@ -128,6 +128,9 @@ func peerRows(peers []node.Peer, wide bool) [][]string {
 	}
 	if slices.ContainsFunc(peers, func(p node.Peer) bool { return p.Region != peers[0].Region }) {
 		columns = slices.Insert(columns, 2, peerColumn{"REGION", func(p node.Peer) string { return render.OrDash(p.Region) }})
+	}
+	if slices.ContainsFunc(peers, func(p node.Peer) bool { return p.Person != "" }) {
+		columns = slices.Insert(columns, 2, peerColumn{"PERSON", func(p node.Peer) string { return render.OrDash(p.Person) }})
 	}
 	rows := make([][]string, 1+len(peers))
 	for _, c := range columns {

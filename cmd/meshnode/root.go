@@ -57,7 +57,7 @@ func newRoot(a *app) *cobra.Command {
 	section("Share files and keys", append(shortForms(a),
 		newCat(a), newGet(a), newFS(a), newMount(a), newWebDAV(a), newKV(a), newSecret(a))...)
 	section("Store content by CID", newAdd(a), newPin(a), newUnpin(a), newPins(a), newFind(a), newCAR(a), newIPFS(a))
-	section("Monitor and repair", newStatus(a), newTop(a), newUI(a), newEvents(a), newMetrics(a),
+	section("Monitor and repair", newStatus(a), newTop(a), newUsage(a), newUI(a), newEvents(a), newMetrics(a),
 		newDoctor(a), newBackup(a), newCheck(a), newScrub(a), newGC(a), newEnv(a))
 	section("Try it on one machine", newDemo(a), newTestnet(a))
 	const other = "Other commands"

@@ -9,6 +9,7 @@ import (
 	"sync"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/base/lifetime"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -141,5 +142,18 @@ func (n *Node) Invite(o api.InviteOptions) (string, error) {
 			return "", fmt.Errorf("%w: there is no role %q; the roles are %s", api.ErrInput, role, protocol.AllRoles())
 		}
 	}
-	return n.Mesh.InviteSeveral(cmp.Or(o.Nodes, 1), o.Roles, o.For)
+
+	terms := protocol.Terms{Ephemeral: o.Ephemeral, Person: o.Person}
+	if o.Ephemeral && len(o.Roles) == 0 {
+		o.Roles = []string{protocol.RoleWork}
+	}
+	if err := terms.Check(o.Roles, o.Nodes); err != nil {
+		return "", cause.Reword(api.ErrInput, err.Error())
+	}
+	if o.Person != "" {
+		if err := n.Cluster.CheckPeople(n.Group.Context()); err != nil {
+			return "", err
+		}
+	}
+	return n.Mesh.Invite(terms, cmp.Or(o.Nodes, 1), o.Roles, o.For)
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/meshnode/meshnode/internal/core/job/executor"
 	"github.com/meshnode/meshnode/internal/core/job/jobkey"
 	"github.com/meshnode/meshnode/internal/core/job/jobquery"
+	"github.com/meshnode/meshnode/internal/core/job/meter"
 	"github.com/meshnode/meshnode/internal/core/job/service/control"
 	"github.com/meshnode/meshnode/internal/core/job/submit"
 	"github.com/meshnode/meshnode/internal/core/pool/activity"
@@ -95,9 +96,11 @@ func (n *Node) watchCrashes() *crash.Watch {
 // openEngine creates the coordinators and the worker of this node, and the client that asks those of all nodes.
 func (n *Node) openEngine() (err error) {
 	c := n.Config
+	n.Meter = meter.Reporter{Cluster: n.Cluster, Members: n.Mesh, Meter: meter.Open(c.Path(UsageDir), !c.Testing, c.Logger)}
+	n.Meter.Register()
 	n.Engine, err = engine.New(engine.Config{
 		Cluster: n.Cluster, Store: n.Store, Ledgers: n.Ledgers, Replicas: n.Replicas, Runner: n.Runner, Memos: n.Entries,
-		Repair: n.Repair, Keys: n.jobKeys, Group: n.Group, Logger: c.Logger, DiskFull: n.Collector.DiskFull,
+		Repair: n.Repair, Meter: n.Meter.Meter, Keys: n.jobKeys, Group: n.Group, Logger: c.Logger, DiskFull: n.Collector.DiskFull,
 		Lies: c.Faults.lieShare(), AwaitWake: c.Faults.AwaitWake,
 		Ended: func(job protocol.CID) { n.Jobs.NoteEnded(job) },
 	})

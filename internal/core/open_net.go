@@ -10,6 +10,7 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/meshnode/meshnode/internal/base/disk"
 	"github.com/meshnode/meshnode/internal/core/data/entries"
 	"github.com/meshnode/meshnode/internal/core/data/exchange"
 	"github.com/meshnode/meshnode/internal/core/net/cluster"
@@ -46,7 +47,7 @@ func (n *Node) openNetwork() (err error) {
 	})
 	n.Cluster = cluster.New(cluster.Config{
 		Membership: m, Wire: n.Wire, Clock: &n.Clock, Refused: &n.Refused, Group: n.Group, Logger: c.Logger,
-		Name: c.Name, Capabilities: c.capabilities(), Funcs: c.funcIDs(), Rate: n.Exchange.Rate,
+		Name: c.Name, Capabilities: c.capabilities(), Funcs: c.funcIDs(), Rate: n.Exchange.Rate, Disk: c.disk(),
 	})
 	n.Cluster.LoadKnown(c.Path(MeshDir))
 	n.Pipes = pipes.New(n.Cluster, n.Group)
@@ -70,4 +71,12 @@ func (n *Node) describeData() (string, error) {
 	add(len(jobs), "job", "jobs")
 	add(int(blocks), "block of files", "blocks of files")
 	return strings.Join(parts, ", "), errors.Join(err, jobsErr)
+}
+
+// disk identifies the disk of the node's store. The nodes of a test pretend to be machines of their own.
+func (c *Config) disk() uint64 {
+	if c.Testing {
+		return 0
+	}
+	return disk.Identity(c.Path(StoreDir))
 }

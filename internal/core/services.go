@@ -25,6 +25,7 @@ import (
 	"github.com/meshnode/meshnode/internal/core/job/engine"
 	"github.com/meshnode/meshnode/internal/core/job/jobkey"
 	"github.com/meshnode/meshnode/internal/core/job/ledger"
+	"github.com/meshnode/meshnode/internal/core/job/meter"
 	"github.com/meshnode/meshnode/internal/core/job/pause"
 	"github.com/meshnode/meshnode/internal/core/job/retention"
 	"github.com/meshnode/meshnode/internal/core/job/service/control"
@@ -53,6 +54,7 @@ const (
 	TasksDir     = "tasks"
 	RegistersDir = "registers"
 	SecretsFile  = "secrets.age"
+	UsageDir     = "usage"
 
 	crashDir = "crash"
 )
@@ -100,6 +102,7 @@ type services struct {
 	Inputs  task.Inputs
 	Runner  *task.Runner
 
+	Meter       meter.Reporter
 	Engine      *engine.Engine
 	Jobs        *client.Client
 	Submit      *submit.Service
@@ -140,7 +143,7 @@ func (n *Node) startServices() error {
 	for _, run := range []func(context.Context){
 		n.Engine.Run, n.Entries.Run, n.Repair.Run, n.Collector.Run, n.Checker.Run, n.Pause.Run,
 		n.Submit.EarlyJobs.Resume, n.Batch.Run, n.control.Run, n.Checkpoints.Run, n.jobKeys.Run,
-		n.Registers.Run, n.Cluster.BeginRanking, n.advertise,
+		n.Registers.Run, n.Cluster.BeginRanking, n.Meter.Meter.Run, n.advertise,
 	} {
 		n.Group.Run(run)
 	}
@@ -172,6 +175,10 @@ func (n *Node) closeServices() error {
 	n.Wire.Close()
 	n.Exchange.Close()
 	n.Group.Wait()
+
+	if err := n.Meter.Meter.Save(); err != nil {
+		n.Config.Logger.Warn("failed to save this node's usage", "error", err)
+	}
 
 	var strayErr error
 	if names := n.Runner.AbandonedFuncs(); len(names) > 0 {

@@ -19,6 +19,7 @@ func (n *Node) Status() api.Status {
 		Health: m.HealthScore(), GossipBytes: m.GossipBytes(), Reachability: n.Reachability(), Traffic: m.Traffic(), Twin: m.Twin(),
 		Refused: n.Refused.All(), Sent: n.Wire.Sent(), Received: n.Wire.Received(),
 	}
+	st.Ownership = m.People().Ownership(m.ID())
 	for _, r := range st.Regions {
 		if !r.Own {
 			st.Peers += r.Members

@@ -37,7 +37,7 @@ type Service struct {
 // New returns a Service that can only find jobs. If closed is set, no member can enter the scripts on this node.
 func New(n *core.Node, closed bool) *Service {
 	finder := &locate.Finder{Checker: n.Delegations, Store: n.Store, Batch: n.Batch, Members: n.Mesh.Admitted, Polls: &locate.Polls{}}
-	server := sshserver.NewServer(func(id peer.ID) bool { return id == n.Mesh.ID() || n.Mesh.IsMember(id) })
+	server := sshserver.NewServer(func(id peer.ID) bool { return id == n.Mesh.ID() || n.Mesh.IsMember(id) }, n.Cluster)
 	server.Closed = closed
 	server.Delegations = finder
 	return &Service{Server: server, Finder: finder, node: n}

@@ -32,7 +32,7 @@ type Source struct {
 
 // smallEntries returns what a node needs besides its store. The first two are the command line's.
 func smallEntries() []string {
-	return []string{"config.yaml", "name", core.MeshDir, core.SecretsFile, core.RegistersDir}
+	return []string{"config.yaml", "name", core.MeshDir, core.SecretsFile, core.RegistersDir, core.UsageDir}
 }
 
 // To backs the node up to a directory, which must be new, empty, or an earlier backup of the same node. Progress

@@ -21,6 +21,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/meshnode/meshnode/internal/base/stream"
+	"github.com/meshnode/meshnode/internal/core/net/mesh/people"
 	"github.com/meshnode/meshnode/internal/core/task"
 	"github.com/meshnode/meshnode/internal/core/task/shellcmd"
 	"github.com/meshnode/meshnode/internal/core/task/workspace"
@@ -99,7 +100,7 @@ func newMesh(t *testing.T, script string) *mesh {
 		n := &node{mesh: m, name: name}
 		n.held, n.vacate = context.WithCancelCause(t.Context())
 		n.Service = New(Config{
-			Peers: n, Seats: n, Access: sshserver.NewServer(func(peer.ID) bool { return true }), Run: n.run,
+			Peers: n, Seats: n, Access: sshserver.NewServer(func(peer.ID) bool { return true }, &people.Directory{}), Run: n.run,
 			Borrow: func(root protocol.CID, _ int) task.Checkpoints { n.borrowed = root; return nil },
 			Join:   func(context.Context, ranknet.Config) (Network, error) { return noNetwork{}, nil },
 			Dir:    t.TempDir(), Logger: slog.New(slog.DiscardHandler),

@@ -49,6 +49,9 @@ func (c *Client) Checkup(ctx context.Context) ([]api.Finding, error) {
 // Invite creates a join token.
 func (c *Client) Invite(ctx context.Context, o api.InviteOptions) (string, error) {
 	reply, err := route.Invite.Call(ctx, c, o)
+	if err == nil && (reply.Person != o.Person || reply.Ephemeral != o.Ephemeral) {
+		return "", route.ErrOldNode
+	}
 	return reply.Token, err
 }
 

@@ -91,9 +91,16 @@ func handleMesh(mux *http.ServeMux, n *node.Node) {
 	route.RemoveMember.Handle(mux, func(ctx context.Context, q route.Removal) (api.Removed, error) {
 		return n.RemoveMember(ctx, q.ID, q.RemoveOptions)
 	})
+	route.AskOwner.Handle(mux, func(ctx context.Context, q route.Person) (api.Ownership, error) {
+		return n.People().Join(ctx, q.Person)
+	})
+	route.AcceptMember.Handle(mux, func(ctx context.Context, q route.Member) (api.Ownership, error) { return n.People().Accept(ctx, q.ID) })
+	route.UsageByOwner.Handle(mux, func(ctx context.Context, q route.Period) (api.UsageReport, error) {
+		return n.People().Usage(ctx, q.Since)
+	})
 	route.Invite.Handle(mux, func(_ context.Context, o api.InviteOptions) (route.InviteReply, error) {
 		token, err := n.Invite(o)
-		return route.InviteReply{Token: token}, err
+		return route.InviteReply{Token: token, Person: o.Person, Ephemeral: o.Ephemeral}, err
 	})
 	route.Invitations.Handle(mux, localErr(n.Invitations))
 	route.Revoke.Handle(mux, func(ctx context.Context, q route.Removal) (api.Removed, error) { return n.Revoke(ctx, q.ID) })

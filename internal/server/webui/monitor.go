@@ -20,7 +20,7 @@ const (
 // addActivity adds pools, ports, the load of machines and the newest failed commands to v.
 func (s *server) addActivity(ctx context.Context, v *meshView) {
 	v.Activity = s.activity.recent(ctx, s.querier)
-	v.Forwards = overview.Viewer{Node: v.Status.ID, Program: s.node.Program()}.Forwards(v.Jobs, v.Ports)
+	v.Forwards = overview.Viewer{Owner: v.Status.Owner(), Program: s.node.Program()}.Forwards(v.Jobs, v.Ports)
 	v.Failures = map[string][]api.CommandFailure{}
 	for _, j := range v.Jobs {
 		if overview.HasFailures(j) && len(v.Failures) < maxFailedJobs {

@@ -40,6 +40,14 @@ func (p *Pool) gpuShare() float64 {
 	return sum / float64(max(1, len(p.has.GPUs)))
 }
 
+// GPUsOf returns the number of devices that a grant takes.
+func (p *Pool) GPUsOf(g Grant) (sum float64) {
+	for _, s := range g.shares {
+		sum += max(fraction(s.Milli, protocol.WholeGPU), fraction(s.Memory, p.has.GPUs[s.device].Memory))
+	}
+	return sum
+}
+
 // shareOf returns what r would take of a device, and whether the device is large enough. A whole
 // device includes all of its memory, and a fraction that names no amount includes that fraction.
 func (p *Pool) shareOf(r Request, device int) (share, bool) {

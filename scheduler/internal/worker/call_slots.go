@@ -50,6 +50,8 @@ type callSlot struct {
 type Caller struct {
 	Peer    peer.ID
 	Session uint64
+	// Account is the submitter whose share its leases count toward, if that is not Peer.
+	Account peer.ID
 	// Urges means that its requests stop preemptible scripts only after Worker.Urge.
 	Urges bool
 	// Family and Depth are those of protocol.Engage.

@@ -30,6 +30,8 @@ type owner struct {
 
 func ownerOf(t *protocol.Turn) owner { return owner{t.Submitter, t.Script, givesWay(t)} }
 
+func (c Caller) owner() owner { return owner{submitter: cmp.Or(c.Account, c.Peer)} }
+
 // share is an owner's use of the node.
 type share struct {
 	taken   float64 // what it takes now
@@ -64,7 +66,7 @@ func (w *Worker) holdings() map[owner]*holding {
 		add(ownerOf(&x.turn), x.cores(w.slots), x.grant)
 	}
 	for _, l := range w.leases {
-		add(owner{submitter: l.by.Peer}, 0, l.grant)
+		add(l.by.owner(), 0, l.grant)
 	}
 	return all
 }

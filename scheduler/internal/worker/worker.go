@@ -9,6 +9,7 @@
 //   - The seats of ranks: seats.go and seat_tickets.go.
 //   - Preemptible scripts: preempt*.go.
 //   - Slots for the calls of pools: call_slots.go and leases.go.
+//   - What all of those hold: uses.go.
 //
 // These are pure machines, as in package scheduler. None is safe for concurrent use.
 package worker

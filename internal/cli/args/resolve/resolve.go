@@ -79,11 +79,11 @@ func File(ctx context.Context, c *localapi.Client, text string) (protocol.CID, e
 
 // Member resolves a name, an ID or the end of an ID to exactly one member.
 func Member(text string, all []api.Admission, known render.Names) (peer.ID, error) {
+	if id, err := peer.Decode(text); err == nil && id.String() == text { // all lacks the ephemeral members that have departed
+		return id, nil
+	}
 	var found []peer.ID
 	for _, m := range all {
-		if m.ID.String() == text {
-			return m.ID, nil
-		}
 		name := known[m.ID]
 		if m.Removed != nil {
 			name = "" // another member may use the name now

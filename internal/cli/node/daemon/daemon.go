@@ -17,6 +17,7 @@ import (
 	"os/signal"
 	"path/filepath"
 	"runtime/debug"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -57,6 +58,18 @@ type Options struct {
 	Unadmitted func(addrs []string)
 }
 
+// findGPUs sets the GPUs that the node offers. A node that runs commands keeps those from the machine's other nodes.
+func (o *Options) findGPUs(ctx context.Context) *gpu.Claims {
+	c, claims, detect := &o.Config, &gpu.Claims{}, gpu.Detect
+	if c.AllowExec || c.Sandbox != nil {
+		detect = claims.Detect
+	}
+	if c.GPUs, c.GPUError = detect(ctx, os.LookupEnv); c.GPUError != nil {
+		c.Logger.Warn("this node cannot offer all of its GPUs", "offered", len(c.GPUs), "error", c.GPUError)
+	}
+	return claims
+}
+
 // Run runs a node until ctx is done, which is not an error. After a restart it does not return.
 func Run(ctx context.Context, home config.Home, o *Options, out io.Writer) error {
 	// A node outlives the reader of its output, as in "start --detach | head -1". While SIGPIPE is
@@ -76,9 +89,8 @@ func Run(ctx context.Context, home config.Home, o *Options, out io.Writer) error
 	if _, err := cgroup.Delegated(); err != nil { // this must precede the first child process
 		o.Config.Logger.Warn("cannot use the service's cgroup; the memory of scripts is only sampled", "err", err)
 	}
-	if o.Config.GPUs, o.Config.GPUError = gpu.Detect(ctx, os.LookupEnv); o.Config.GPUError != nil {
-		o.Config.Logger.Warn("this node cannot offer all of its GPUs", "offered", len(o.Config.GPUs), "error", o.Config.GPUError)
-	}
+	claims := o.findGPUs(ctx)
+	defer claims.Release()
 	named := o.Config.Name != ""
 	if !named {
 		o.Config.Name = savedName(dir, o.Config.Logger)
@@ -102,6 +114,10 @@ func Run(ctx context.Context, home config.Home, o *Options, out io.Writer) error
 		return startHint(home, o, err)
 	}
 	restarts.node = n
+	isWorker := func(m node.Admission) bool { return m.ID == n.ID() && slices.Contains(m.Roles, protocol.RoleWork) }
+	if !slices.ContainsFunc(n.Admitted(), isWorker) {
+		claims.Release()
+	}
 	if named {
 		if err := storage.ReplaceFile(filepath.Join(dir, nameFile), []byte(o.Config.Name), true); err != nil {
 			return errors.Join(fmt.Errorf("saving the node's name: %w", err), n.Close())

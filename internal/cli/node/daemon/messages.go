@@ -43,6 +43,11 @@ func CommandsText(cfg *node.Config) string {
 // Identity returns the facts that identify a node.
 func Identity(st node.Status) render.Facts {
 	rows := render.Facts{{"peer ID", st.ID.String()}, {"mesh", st.Mesh}, {"region", st.Region}}
+	if st.Person != "" {
+		rows.Add("owner", st.Person)
+	} else if st.AsksFor != "" {
+		rows.Add("owner", "none; it asks for "+st.AsksFor+", and meshnode doctor says what is missing")
+	}
 	rows.Add("address", st.Addrs...)
 	return rows
 }

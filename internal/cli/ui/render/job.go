@@ -29,7 +29,7 @@ func JobPredicate(st api.JobStatus) string {
 // StillRuns says that a version of a service or schedule has not ended, and how to end it with the given program.
 func StillRuns(st api.JobStatus, names Names, command string) string {
 	return fmt.Sprintf("another %s named %q, submitted by %s, still runs; end it with: %s job cancel %s",
-		overview.StyleOf(st.Kind()).Noun, st.Name, names.Short(st.Submitter), command, st.Job)
+		overview.StyleOf(st.Kind()).Noun, st.Name, names.Owner(st.Owner()), command, st.Job)
 }
 
 // FailureUnit returns what a job's CommandsFailed counts.

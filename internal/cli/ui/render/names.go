@@ -1,6 +1,7 @@
 package render
 
 import (
+	"cmp"
 	"context"
 	"regexp"
 	"strings"
@@ -95,3 +96,6 @@ func (n Names) Short(id peer.ID) string {
 	}
 	return ShortID(id)
 }
+
+// Owner returns the name of a person, or else that of the node.
+func (n Names) Owner(o api.Owner) string { return cmp.Or(o.Person, n.Short(o.Node)) }

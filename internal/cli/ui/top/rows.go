@@ -35,7 +35,7 @@ func (m *model) entries() []entry {
 	d := describer{names: render.NamesOf(s.Nodes), now: s.At, failures: s.Failures, scripts: s.Scripts}
 	viewer := overview.Viewer{Program: m.program}
 	if self := slices.IndexFunc(s.Nodes, func(p api.Peer) bool { return p.Self }); self >= 0 {
-		viewer.Node = s.Nodes[self].ID
+		viewer.Owner = s.Nodes[self].Owner()
 	}
 	d.forwards = viewer.Forwards(s.Jobs, s.Ports)
 	var running, waiting, ended []entry
@@ -87,7 +87,7 @@ func (d describer) job(j api.JobStatus) entry {
 	return entry{
 		cells: []string{
 			id, cmp.Or(j.Name, id), s.ShortState, s.Fraction, progress, fmt.Sprint(j.Running), fmt.Sprint(workers(j)), elapsed,
-			d.names.Short(j.Submitter), render.JobWhere(j, d.names), render.JobRunTime(j),
+			d.names.Owner(j.Owner()), render.JobWhere(j, d.names), render.JobRunTime(j),
 		},
 		notes:  d.notes(j, s),
 		failed: s.Troubled,
@@ -162,7 +162,11 @@ func (m *model) nodeEntries() (entries []entry) {
 		if p.Sandbox && p.Live() {
 			state += ", sandbox"
 		}
-		cells := []string{render.PeerName(p), state, "-", "-", "-", "-", "-", "-", "-"}
+		name := render.PeerName(p)
+		if p.Person != "" {
+			name += " (" + p.Person + ")"
+		}
+		cells := []string{name, state, "-", "-", "-", "-", "-", "-", "-"}
 		if !render.Offline(p) && p.State != api.Older {
 			cpu, memory := "-", "-"
 			if u, known := usage[p.ID]; known {

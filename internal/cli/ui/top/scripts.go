@@ -61,7 +61,7 @@ func (d describer) scriptNotes(j api.JobStatus) (notes []note) {
 	if j.Running > 0 && len(j.Nodes) > 0 {
 		text += " on " + render.JobWhere(j, d.names)
 	}
-	text += ", from " + d.names.Short(j.Submitter)
+	text += ", from " + d.names.Owner(j.Owner())
 	if !script.Saved.IsZero() {
 		text += "; last checkpoint " + age(script.Saved, d.now) + " ago"
 	} else if script.HasCheckpoint {

@@ -60,6 +60,7 @@ func NewServer(service *Service, ledgers Ledgers, shortage func() *protocol.Shor
 		a := &protocol.HeldAnswer{
 			Answerer: service.Room(), Held: held, InUse: service.cluster.Usage(), Short: shortage(), Space: new(service.store.Space()),
 		}
+		a.Space.Disk = service.cluster.Disk()
 		a.SetCapabilities(service.cluster.Capabilities())
 		return a, err
 	})

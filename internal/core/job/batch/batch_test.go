@@ -108,7 +108,7 @@ func TestRetryName(t *testing.T) {
 		{Name: "fit-retry2", Submitter: "me"}, {Name: "fit-retry1", Submitter: "me"}, {Name: "train-retry1", Submitter: "bob"},
 	}
 	for name, want := range map[string]string{"train": "train-retry1", "train-retry9": "train-retry10", "retry": "retry-retry1", "fit": "fit-retry3"} {
-		if got := retryName(name, "me", others); got != want {
+		if got := retryName(name, api.Owner{Node: "me"}, others); got != want {
 			t.Errorf("%q became %q, want %q", name, got, want)
 		}
 	}

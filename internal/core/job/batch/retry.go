@@ -8,8 +8,6 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/libp2p/go-libp2p/core/peer"
-
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/fanout"
 	"github.com/meshnode/meshnode/internal/core/data/unixfs"
@@ -88,7 +86,7 @@ func (s *Service) retry(ctx context.Context, j *job, spec api.RetrySpec) (api.Re
 	}
 	m.Inputs = append(m.Inputs, m.Retry.Kept)
 	if m.Service.IsZero() { // balancers find a service by its name
-		m.Name = retryName(m.Name, s.Cluster.ID(), recent.Jobs)
+		m.Name = retryName(m.Name, s.Cluster.People().Owner(s.Cluster.ID()), recent.Jobs)
 	}
 	m.Level = protocol.CurrentLevel
 	m.Service.Replaces = nil
@@ -194,9 +192,9 @@ var retrySuffix = regexp.MustCompile(`-retry(\d{1,6})$`)
 // recentJobs is the number of jobs whose names a retry avoids.
 const recentJobs = 100
 
-// retryName returns a name for a retry that differs from the earlier job's and from those of the submitter's
+// retryName returns a name for a retry that differs from the earlier job's and from those of its owner's
 // other jobs. Another member's names must not count, or NAME-retry1 would mean that member's retry.
-func retryName(name string, submitter peer.ID, others []api.JobStatus) string {
+func retryName(name string, owner api.Owner, others []api.JobStatus) string {
 	n := 0
 	if m := retrySuffix.FindStringSubmatch(name); m != nil {
 		n, _ = strconv.Atoi(m[1]) // the pattern admits only numbers
@@ -206,7 +204,7 @@ func retryName(name string, submitter peer.ID, others []api.JobStatus) string {
 		n++
 		suffix := "-retry" + strconv.Itoa(n)
 		next := protocol.Cut(name, protocol.MaxName-len(suffix)) + suffix
-		hasName := func(st api.JobStatus) bool { return st.Name == next && st.Submitter == submitter }
+		hasName := func(st api.JobStatus) bool { return st.Name == next && owner.Same(st.Owner()) }
 		if !slices.ContainsFunc(others, hasName) {
 			return next
 		}

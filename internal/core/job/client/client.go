@@ -101,6 +101,9 @@ func (c *Client) end(ctx context.Context, f protocol.Fact) error {
 	if f, err = adaptToService(f, &s); err != nil {
 		return err
 	}
+	if err := c.checkAllObey(ctx, s.Submitter); err != nil {
+		return err
+	}
 	f.At = c.cluster.Clock.Local()
 	f.CutOff = f.Kind == protocol.Cancelled && c.cluster.CutOff()
 	signed, err := protocol.SignFact(f, c.cluster.Key())

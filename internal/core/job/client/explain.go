@@ -84,7 +84,7 @@ func (c *Client) Explain(ctx context.Context, job protocol.CID, k *protocol.Key)
 	case !ledger.HasTask(m, *k):
 		return api.Explanation{}, fmt.Errorf("%w: the job has no task %s; it has %s", api.ErrUnknownTask, k, taskRanges(m))
 	}
-	out := api.Explanation{Job: statusOf(s), Stages: []api.StageShare{}, Runs: []api.RunShare{}, Workers: []api.WorkerShare{}}
+	out := api.Explanation{Job: c.describe(s), Stages: []api.StageShare{}, Runs: []api.RunShare{}, Workers: []api.WorkerShare{}}
 	runs := c.Runs(ctx, s)
 	if m != nil {
 		out.Stages, out.Workers = shares(m, runs)

@@ -59,24 +59,24 @@ func (c *Client) follow(ctx context.Context, job protocol.CID, stage string, fet
 	for askAll := false; f.remaining > 0; {
 		ended := f.state.State.Ended()
 		if err := cmp.Or(f.deliver(ctx, f.confirm(ctx, f.poll(ctx, askAll || ended)), each), ctx.Err()); err != nil {
-			return statusOf(f.state), err
+			return c.describe(f.state), err
 		}
 		if f.remaining == 0 || ended && !f.mayReachMore(time.Now()) {
 			break
 		}
 		if !lifetime.Sleep(ctx, min(max(minFollowPoll, time.Since(f.progressed)/8), maxFollowPoll)) {
-			return statusOf(f.state), ctx.Err()
+			return c.describe(f.state), ctx.Err()
 		}
 		askAll = false
 		if time.Since(checked) >= stateEvery {
 			checked, askAll = time.Now(), time.Since(f.progressed) > stateEvery
 			if err := f.tracker.Refresh(ctx); err != nil {
-				return statusOf(f.state), err
+				return c.describe(f.state), err
 			}
 			f.state = f.tracker.State
 		}
 	}
-	return statusOf(f.state), nil
+	return c.describe(f.state), nil
 }
 
 // follower follows one stage of a job.

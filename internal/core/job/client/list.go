@@ -30,6 +30,11 @@ func (c *Client) ListWithRemoved(ctx context.Context, q jobquery.Query) (list ap
 	if err := c.local.AwaitResumed(ctx); err != nil {
 		return api.JobList{}, nil, err
 	}
+	if q.Person != "" {
+		if q.Filter.Submitters = c.cluster.People().Machines(q.Person); len(q.Filter.Submitters) == 0 {
+			return api.JobList{Jobs: []api.JobStatus{}, Filtered: true}, nil, nil
+		}
+	}
 	newest := c.lister.find(ctx, q, &list)
 	mayBeOpen := q.Filter.Phases == 0 || q.Filter.Phases&protocol.PhaseOpen != 0
 	wantsAllOpen := q.AllOpen || q.Limit == 0 // a list of all jobs has more only if it was cut
@@ -45,9 +50,9 @@ func (c *Client) ListWithRemoved(ctx context.Context, q jobquery.Query) (list ap
 	list.Jobs = make([]api.JobStatus, 0, len(newest.found))
 	for _, st := range newest.found.sorted() {
 		if st.Removal == nil {
-			list.Jobs = append(list.Jobs, statusOf(*st))
+			list.Jobs = append(list.Jobs, c.describe(*st))
 		} else {
-			removed = append(removed, statusOf(*st))
+			removed = append(removed, c.describe(*st))
 		}
 	}
 	list.Older = max(0, newest.total()-len(list.Jobs))

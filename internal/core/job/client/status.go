@@ -79,7 +79,7 @@ func (c *Client) Status(ctx context.Context, job protocol.CID) (api.JobStatus, e
 	if err != nil {
 		return api.JobStatus{}, err
 	}
-	st := statusOf(s)
+	st := c.describe(s)
 	c.addFromManifest(ctx, s, &st)
 	return st, nil
 }
@@ -258,6 +258,13 @@ func count(b bool) int {
 func compareProgress(a, b *protocol.JobState) int {
 	return cmp.Or(cmp.Compare(count(a.State.Ended()), count(b.State.Ended())), cmp.Compare(a.Done, b.Done), cmp.Compare(a.Executions, b.Executions),
 		cmp.Compare(a.Running+a.Queued, b.Running+b.Queued))
+}
+
+// describe is like statusOf, and adds the job's owner as this node knows it.
+func (c *Client) describe(s protocol.JobState) api.JobStatus {
+	st := statusOf(s)
+	st.Person = c.cluster.People().Owner(s.Submitter).Person
+	return st
 }
 
 func statusOf(s protocol.JobState) api.JobStatus {

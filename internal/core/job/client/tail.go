@@ -39,7 +39,7 @@ func (c *Client) FollowLogs(ctx context.Context, job protocol.CID, each func(api
 	s := tracker.State
 	m, err := c.manifest(ctx, s)
 	if err != nil {
-		return statusOf(s), err
+		return c.describe(s), err
 	}
 	t := &tail{Client: c, state: s, m: m, each: each, sources: map[peer.ID]*tailSource{}, live: map[taskOn]int{}, stored: map[taskOn]int{}}
 	if !s.State.Ended() {
@@ -48,7 +48,7 @@ func (c *Client) FollowLogs(ctx context.Context, job protocol.CID, each func(api
 	if err == nil {
 		err = t.deliverStored(ctx) // the runs that were missed
 	}
-	return statusOf(t.state), err
+	return c.describe(t.state), err
 }
 
 // RunningLogs calls each with the latest lines of every run that is in progress, in task order.

@@ -38,7 +38,7 @@ func (c *Client) Wait(ctx context.Context, job protocol.CID, report func(api.Job
 		if err := t.Refresh(ctx); err != nil {
 			return last, err
 		}
-		st := statusOf(t.State)
+		st := c.describe(t.State)
 		if t.isCurrent {
 			c.addFromManifest(ctx, t.State, &st)
 		} else {
@@ -58,7 +58,7 @@ func (c *Client) Wait(ctx context.Context, job protocol.CID, report func(api.Job
 			}
 			delay := min(max(minPoll, time.Since(began)/10), maxPoll)
 			if final := c.longPoll(ctx, job, st, delay, patience); final != nil {
-				st = statusOf(*final)
+				st = c.describe(*final)
 			}
 		}
 		if st.State.Ended() {

@@ -24,6 +24,7 @@ import (
 	"github.com/meshnode/meshnode/internal/core/job/executor"
 	"github.com/meshnode/meshnode/internal/core/job/jobkey"
 	"github.com/meshnode/meshnode/internal/core/job/ledger"
+	"github.com/meshnode/meshnode/internal/core/job/meter"
 	"github.com/meshnode/meshnode/internal/core/job/verify"
 	"github.com/meshnode/meshnode/internal/core/net/cluster"
 	"github.com/meshnode/meshnode/internal/core/task"
@@ -47,6 +48,7 @@ type Config struct {
 	Runner   *task.Runner
 	Memos    executor.Memos
 	Repair   Repair
+	Meter    *meter.Meter    // may be nil
 	Keys     *jobkey.Service // may be nil if no job has variables that follow it
 	Group    *lifetime.Group
 	Logger   *slog.Logger
@@ -105,7 +107,7 @@ func New(cfg Config) (*Engine, error) {
 	d.verify = verify.Verifier{Cluster: cfg.Cluster, Store: cfg.Store, Ledgers: cfg.Ledgers, Manifest: d.manifest}
 	ld := &loader{deps: d, loop: newLoop(d)}
 	e := &Engine{loader: ld, committer: &committer{ld}}
-	e.sweeper = &sweeper{loader: ld, sampleClocks: e.SampleClocks, resumed: make(chan struct{})}
+	e.sweeper = &sweeper{loader: ld, resumed: make(chan struct{})}
 	cfg.Cluster.OnCapabilities(func(ctx context.Context) { e.loop.Post(ctx, e.loop.refresh) })
 	e.register(cfg.Cluster.Wire)
 	return e, nil
@@ -188,4 +190,9 @@ func (e *Engine) SyncLedger(ctx context.Context, id protocol.CID) {
 		e.loop.setNodes(now, j)
 		e.loop.announce(j)
 	})
+}
+
+// SampleClocks asks members for the time, and returns how the known clocks differ from this one.
+func (e *Engine) SampleClocks(ctx context.Context, ids []peer.ID) []time.Duration {
+	return e.loop.clocks.Sample(ctx, ids)
 }

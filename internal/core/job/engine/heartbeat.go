@@ -133,7 +133,7 @@ func (hb *heartbeater) announceLoad() {
 }
 
 func (hb *heartbeater) receive(now time.Time, from peer.ID, p *protocol.Ping) {
-	hb.loop.observeHeartbeatClock(now, from, p.Clock)
+	hb.loop.clocks.ObserveHeartbeat(now, from, p.Clock)
 	claims := map[protocol.CID]protocol.Claim{}
 	if len(p.Claims) > 0 && hb.Cluster.HasRole(from, protocol.RoleWork) {
 		for _, c := range p.Claims {

@@ -209,7 +209,7 @@ func (l *loop) merge(now time.Time, j *job, b ledger.Batch, fromDisk bool) {
 	var effects []scheduler.Effect
 	stopped, was, epoch := false, j.plan.Ended(), j.plan.Ledger.Epoch()
 	for _, f := range b.Facts { // first, because they decide which receipts a full ledger keeps
-		if !l.verify.AllowsFact(j.plan.Manifest, f.Body) || !j.plan.AddFact(f.Signed, f.Body) {
+		if !l.verify.AllowsFact(j.plan.Manifest, f.Body, fromDisk || f.Vouched) || !j.plan.AddFact(f.Signed, f.Body) {
 			continue
 		}
 		added.Facts = append(added.Facts, f)

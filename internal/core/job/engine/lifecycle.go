@@ -6,9 +6,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/libp2p/go-libp2p/core/peer"
-
 	"github.com/meshnode/meshnode/internal/base/lifetime"
+	"github.com/meshnode/meshnode/internal/core/job/clocksync"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/scheduler"
 )
@@ -33,8 +32,7 @@ const (
 // compared before a sweep if the last sample is stale, so that expiry follows the mesh's time.
 type sweeper struct {
 	*loader
-	sampleClocks func(context.Context, []peer.ID) []time.Duration
-	resumed      chan struct{} // closed when the open jobs on disk have been loaded
+	resumed chan struct{} // closed when the open jobs on disk have been loaded
 }
 
 // resume loads the jobs on disk that are not archived. It waits until the node is back in its mesh,
@@ -46,7 +44,7 @@ func (s *sweeper) resume(ctx context.Context) {
 	}
 	// With nothing to load there is no reason to wait, and a new node may take long to join.
 	if len(s.strays()) > 0 && lifetime.Await(ctx, s.Cluster.Ready()) {
-		s.sampleClocks(ctx, s.Cluster.Sources(nil))
+		s.loop.clocks.Sample(ctx, s.Cluster.Sources(nil))
 		s.loadStrays(ctx, 0)
 	}
 }
@@ -93,9 +91,9 @@ func (s *sweeper) loadStrays(ctx context.Context, fetches int) {
 // run removes expired jobs until ctx is canceled.
 func (s *sweeper) run(ctx context.Context) {
 	var searched time.Time
-	var clocks clockSample
+	var clocks clocksync.Comparison
 	for delay := firstSweep; lifetime.Sleep(ctx, delay); delay = sweepEvery {
-		s.refreshClocks(ctx, &clocks)
+		s.loop.clocks.Refresh(ctx, &clocks)
 		s.expire(ctx, s.Cluster.Clock.Now())
 		if time.Since(searched) >= strayEvery {
 			searched = time.Now()

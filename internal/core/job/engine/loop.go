@@ -4,7 +4,6 @@ import (
 	"context"
 	"math/rand/v2"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
@@ -12,6 +11,7 @@ import (
 	"github.com/meshnode/meshnode/internal/base/eventqueue"
 	"github.com/meshnode/meshnode/internal/base/lifetime"
 	"github.com/meshnode/meshnode/internal/core/data/replica"
+	"github.com/meshnode/meshnode/internal/core/job/clocksync"
 	"github.com/meshnode/meshnode/internal/core/job/executor"
 	"github.com/meshnode/meshnode/internal/core/job/service"
 	"github.com/meshnode/meshnode/protocol"
@@ -38,12 +38,12 @@ const (
 )
 
 // loop owns the state machines and the jobs in memory. Only the goroutine in run may call its methods
-// and those of its parts. Other goroutines use its Queue, or methods such as askTime that post to it.
+// and those of its parts. Other goroutines use its Queue, or methods that post to it.
 type loop struct {
 	*deps
 	*eventqueue.Queue
 
-	askingTime sync.Map // peer.ID -> true while a request for its time is in flight
+	clocks *clocksync.Sync
 
 	worker     *scheduler.Worker
 	courier    *scheduler.Courier
@@ -67,6 +67,7 @@ type loop struct {
 
 	awake   time.Time // when the node started or last woke
 	stepped time.Time // the wall-clock time of the last step
+	metered time.Time // see meterUntil
 	full    string    // why the disk was full at the last tick, or ""
 	evicted time.Time // when DiskFull was last called
 }
@@ -79,6 +80,7 @@ func newLoop(d *deps) *loop {
 		jobs: map[protocol.CID]*job{}, open: newOpenJobs(), reopened: make(chan struct{}, 1),
 		granted: map[uint64]chan struct{}{}, seated: map[jobTask]context.CancelCauseFunc{},
 	}
+	l.clocks = &clocksync.Sync{Clock: l.clock, Loop: l.Queue, Cluster: d.Cluster, Group: d.Group, Logger: d.Logger}
 	l.loans = loans{loop: l, workers: map[peer.ID]*borrowed{}}
 	l.members = memberView{deps: d, open: &l.open}
 	l.dispatcher = dispatcher{deps: d, loop: l}
@@ -169,6 +171,7 @@ func (l *loop) onlyRuns() bool {
 // shutDown cancels the running tasks, and archives the ended jobs so that the next start need not
 // load them.
 func (l *loop) shutDown() {
+	l.meterUntil(time.Now())
 	for _, t := range l.spans.running {
 		t.cancel(nil)
 	}
@@ -190,6 +193,7 @@ func (l *loop) now() time.Time {
 	}
 
 	now, before := time.Now(), l.stepped
+	l.meterUntil(now)
 	l.stepped = now.Round(0) // the monotonic clock stops during a suspend
 	if slept := l.stepped.Sub(before); !before.IsZero() && slept >= suspendedAfter {
 		l.awake = now

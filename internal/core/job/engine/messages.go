@@ -158,6 +158,7 @@ func (in *dispatcher) onOffer(now time.Time, from peer.ID, o *protocol.Offer, mi
 	if o.Seat != nil && !in.acceptSeatOffer(o) {
 		return
 	}
+	in.shareByOwner(&o.Turn)
 	in.loop.perform(now, in.loop.worker.Offered(now, from, o, missing, refusal))
 }
 
@@ -183,6 +184,7 @@ func (in *dispatcher) acceptTasks(id protocol.CID, tasks *[]protocol.Awarded, tu
 		turn.Failed = given.Failed
 		turn.MayMove = given.MayMove
 		turn.Alone = given.Alone || j.plan.HasSuspect(*tasks)
+		in.shareByOwner(turn)
 	}
 	return func(k protocol.Key) protocol.Needs { return scheduler.NeedsOf(j.plan.Manifest, k.Stage) }, true
 }

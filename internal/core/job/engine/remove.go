@@ -10,7 +10,7 @@ import (
 	"github.com/meshnode/meshnode/protocol"
 )
 
-var errMayNotCancel = rpc.WithCause(api.RefusedCancel, errors.New("only its submitter and members with the admin role may cancel or remove a job"))
+var errMayNotCancel = rpc.WithCause(api.RefusedCancel, errors.New("only its owner and members with the admin role may cancel or remove a job"))
 
 // ApplyRemoval verifies the removal of a job that another node has reported, and acts on it.
 func (e *Engine) ApplyRemoval(ctx context.Context, job protocol.CID, fact protocol.Signed) error {

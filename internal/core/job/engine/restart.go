@@ -64,6 +64,7 @@ func (r Restarts) Adopt(ctx context.Context, s scheduler.Started, script *handov
 			return
 		}
 		r.loop.spans.start(now, r.worker().Adopt(s, scheduler.NeedsOf(j.plan.Manifest, s.Task.Stage)), script)
+		r.loop.meterRestart(now, s)
 		if t := r.loop.spans.running[jobTask{s.Job, s.Task}]; t != nil {
 			run = t.handover
 		}

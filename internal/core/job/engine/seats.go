@@ -110,6 +110,7 @@ func (in *dispatcher) onSeat(now time.Time, from peer.ID, m *protocol.Seat) {
 	manifest := l.open.byID[m.Job].plan.Manifest
 	turn := scheduler.TurnOf(manifest, m.Task.Stage, 0)
 	turn.Memory = max(turn.Memory, m.Memory)
+	in.shareByOwner(&turn)
 	l.perform(now, l.worker.SeatAsked(now, from, m, turn, scheduler.NeedsOf(manifest, m.Task.Stage)))
 }
 

@@ -39,11 +39,14 @@ func (s search) byID(matches []api.JobStatus) (api.ResolvedJob, error) {
 	return found, nil
 }
 
-// versionsOf returns a member's jobs among some of one name. For a removed member, it returns instead the newest open
-// service with which an admin has taken that name over, or else the newest ended one unless the member's own goes on.
+// versionsOf returns the jobs of a member's owner among some of one name. If all its nodes were removed, it returns
+// instead the newest open service with which an admin has taken that name over, or else the newest ended one unless the
+// owner's own goes on.
 func (s search) versionsOf(member peer.ID, namesakes []api.JobStatus) ([]api.JobStatus, error) {
-	own := submittedBy(namesakes, member)
-	isRemoved := slices.ContainsFunc(s.Members, func(m api.Admission) bool { return m.ID == member && m.Removed != nil })
+	own := s.ownedLike(member, namesakes)
+	isCurrent := func(m api.Admission) bool { return m.Removed == nil && s.same(m.ID, member) }
+	isListed := slices.ContainsFunc(s.Members, func(m api.Admission) bool { return m.ID == member })
+	isRemoved := isListed && !slices.ContainsFunc(s.Members, isCurrent)
 	canVerify := s.Manifest != nil && s.Roles != nil
 	if !isRemoved || !canVerify || s.use == api.UseLoad {
 		return own, nil
@@ -51,6 +54,7 @@ func (s search) versionsOf(member peer.ID, namesakes []api.JobStatus) ([]api.Job
 
 	hasEnded := func(st api.JobStatus) bool { return st.State.Ended() }
 	isOpen := func(st api.JobStatus) bool { return !st.State.Ended() }
+	isMembers := func(id peer.ID) bool { return s.same(id, member) }
 	candidates := filter(namesakes, isOpen)
 	if !slices.ContainsFunc(own, isOpen) {
 		candidates = append(candidates, filter(namesakes, hasEnded)...)
@@ -63,7 +67,7 @@ func (s search) versionsOf(member peer.ID, namesakes []api.JobStatus) ([]api.Job
 		case err != nil && hasEnded(st): // it cannot be the version that serves
 		case err != nil:
 			return nil, err
-		case m.Submitter == st.Submitter && m.Name == st.Name && slices.Contains(m.Service.FormerOwners, member):
+		case m.Submitter == st.Submitter && m.Name == st.Name && slices.ContainsFunc(m.Service.FormerOwners, isMembers):
 			return []api.JobStatus{st}, nil
 		}
 	}
@@ -89,11 +93,11 @@ func (s search) pick(candidates, namesakes []api.JobStatus) (api.ResolvedJob, er
 }
 
 // preferred returns the index of the newest job. For a service, a schedule or a job to enter, it prefers
-// one of the same submitter that has not ended. A repeated cancel thus never moves on to another member.
+// one of the same owner that has not ended. A repeated cancel thus never moves on to another member.
 func (s search) preferred(jobs []api.JobStatus) int {
 	newest := jobs[0]
 	for i, st := range jobs {
-		if st.Submitter != newest.Submitter || st.State.Ended() {
+		if !s.same(st.Submitter, newest.Submitter) || st.State.Ended() {
 			continue
 		}
 		isVersion := HasVersions(newest) && HasVersions(st)
@@ -127,15 +131,15 @@ func (s search) note(chosen api.JobStatus, namesakes []api.JobStatus) string {
 		return ""
 	case s.use == api.UseEnter: // every connection resolves the name, and must not wait for the names of members
 		return ""
-	case s.use == api.UseLoad && len(submitters(namesakes)) == 1: // all actions of a Spark program have one name
+	case s.use == api.UseLoad && len(s.submitters(namesakes)) == 1: // all actions of a Spark program have one name
 		return ""
 	}
 
 	at := slices.IndexFunc(namesakes, func(st api.JobStatus) bool { return st.Job == chosen.Job })
 	newer := namesakes[:at]
-	rivals := filter(newer, func(st api.JobStatus) bool { return st.Submitter != chosen.Submitter })
+	rivals := filter(newer, func(st api.JobStatus) bool { return !s.same(st.Submitter, chosen.Submitter) })
 	which := "the newest"
-	if len(rivals) > 0 && chosen.Submitter == s.Self {
+	if len(rivals) > 0 && s.same(chosen.Submitter, s.Self) {
 		which = "your newest"
 	}
 	switch {
@@ -146,7 +150,7 @@ func (s search) note(chosen api.JobStatus, namesakes []api.JobStatus) string {
 	}
 
 	note := fmt.Sprintf("%s jobs are named %q; using %s, %s", countOf(namesakes), chosen.Name, which, chosen.Job)
-	if chosen.Submitter != s.Self {
+	if !s.same(chosen.Submitter, s.Self) {
 		note += ", which " + s.label(chosen.Submitter) + " submitted"
 	}
 	if len(rivals) > 0 {
@@ -174,18 +178,4 @@ func filter(jobs []api.JobStatus, keep func(api.JobStatus) bool) (kept []api.Job
 
 func withName(jobs []api.JobStatus, name string) []api.JobStatus {
 	return filter(jobs, func(st api.JobStatus) bool { return name != "" && st.Name == name })
-}
-
-func submittedBy(jobs []api.JobStatus, member peer.ID) []api.JobStatus {
-	return filter(jobs, func(st api.JobStatus) bool { return st.Submitter == member })
-}
-
-// submitters returns each submitter once, in the order of the jobs.
-func submitters(jobs []api.JobStatus) (ids []peer.ID) {
-	for _, st := range jobs {
-		if !slices.Contains(ids, st.Submitter) {
-			ids = append(ids, st.Submitter)
-		}
-	}
-	return ids
 }

@@ -55,7 +55,7 @@ type View struct {
 	Removed []api.JobStatus // the removed jobs that Filter selects, which nodes list until they would have expired
 	Partial bool            // some live nodes have not listed all of those
 	Offline int             // members whose jobs may be missing
-	Members []api.Admission
+	Members []api.Admission // they also say which person owns a node
 	// Peers returns the members whose names are known, online or not.
 	Peers func() []api.Peer
 	// Roles returns a member's current roles. It may be nil except with api.UseLoad.
@@ -69,9 +69,10 @@ type View struct {
 type search struct {
 	View
 	rule
-	text  string
-	use   api.JobUse
-	named []api.JobStatus // all members' jobs whose name is the whole text
+	text    string
+	use     api.JobUse
+	persons map[peer.ID]string // from Members
+	named   []api.JobStatus    // all members' jobs whose name is the whole text
 }
 
 // Resolve returns the job that text means. It fails with api.ErrUnknownJob, with api.ErrInput if the text is
@@ -85,7 +86,10 @@ func Resolve(v View, text string, use api.JobUse) (api.ResolvedJob, error) {
 		return fail(api.ErrInput, "the job's name must not be empty")
 	}
 	v.Peers = sync.OnceValue(v.Peers)
-	s := search{View: v, rule: r, text: text, use: use, named: withName(v.Jobs, text)}
+	s := search{View: v, rule: r, text: text, use: use, named: withName(v.Jobs, text), persons: map[peer.ID]string{}}
+	for _, m := range v.Members {
+		s.persons[m.ID] = m.Person
+	}
 
 	readings := []func() (api.ResolvedJob, error){
 		s.wholeID, s.ownName, s.ownRemovedName, s.qualifiedName, s.partialID, s.othersName, s.shortPrefix,
@@ -96,6 +100,7 @@ func Resolve(v View, text string, use api.JobUse) (api.ResolvedJob, error) {
 			return api.ResolvedJob{}, err
 		}
 		if found.Job.Defined() {
+			found.Person = s.persons[found.Submitter]
 			return s.checkTrust(found)
 		}
 	}
@@ -121,7 +126,7 @@ func (s search) qualifiedName() (api.ResolvedJob, error) {
 		return api.ResolvedJob{}, nil
 	}
 	namesakes := withName(s.Jobs, name)
-	ids := s.membersCalled(member)
+	ids := s.membersCalled(member, namesakes)
 	if len(ids) == 0 {
 		return s.refuseUnnamedMember(member, namesakes)
 	}
@@ -134,14 +139,14 @@ func (s search) qualifiedName() (api.ResolvedJob, error) {
 		return api.ResolvedJob{}, err
 	}
 	if len(jobs) == 0 { // the member may start the names of its jobs with its own
-		jobs = submittedBy(s.named, ids[0])
+		jobs = s.ownedLike(ids[0], s.named)
 	}
 	found, err := s.pick(jobs, jobs)
 	if err != nil {
 		return found, err
 	}
 
-	rivals := slices.DeleteFunc(submitters(s.named), func(id peer.ID) bool { return id == ids[0] })
+	rivals := slices.DeleteFunc(s.submitters(s.named), func(id peer.ID) bool { return s.same(id, ids[0]) })
 	switch {
 	case found.Job.Defined():
 		// Members choose their own names, so this one may have named itself after the start of a rival's job.
@@ -158,8 +163,8 @@ func (s search) qualifiedName() (api.ResolvedJob, error) {
 
 // refuseUnnamedMember fails if the caller may mean a submitter whose name this node does not know.
 func (s search) refuseUnnamedMember(member string, namesakes []api.JobStatus) (api.ResolvedJob, error) {
-	for _, id := range submitters(namesakes) {
-		if s.nameOf(id) == "" {
+	for _, id := range s.submitters(namesakes) {
+		if s.nameOf(id) == "" && s.persons[id] == "" {
 			return fail(api.ErrUnknownJob, "no known member is named %q, but it may be offline; use the job's ID, or %q",
 				member, id.String()+"/"+namesakes[0].Name)
 		}

@@ -222,7 +222,7 @@ func TestIsOthersByBareName(t *testing.T) {
 		"x": true, "y": false, "ada/x": false, "ada/z": false, jobID(0).String(): false, tail(jobID(0).String()): false,
 	} {
 		found, err := Resolve(v, text, api.UseEnd)
-		if got := IsOthersByBareName(found, text, v.Self); err != nil || got != want {
+		if got := IsOthersByBareName(found, text, api.Owner{Node: v.Self}); err != nil || got != want {
 			t.Errorf("%s: got %v, %v; want %v", text, got, err, want)
 		}
 	}
@@ -235,6 +235,46 @@ func TestPartialListMakesAnotherMembersNameAmbiguous(t *testing.T) {
 			if got, err := Resolve(v, text, api.UseLoad); err != nil || got.Ambiguous != want {
 				t.Errorf("%s, partial %v: got %+v, %v", text, v.Partial, got, err)
 			}
+		}
+	}
+}
+
+// In these cases, me and the removed node "gone" belong to the person "mel", and pc1 and pc2 to the person "eve".
+// If nas has the newest job, it has taken the name "gone".
+func TestNamesFollowThePerson(t *testing.T) {
+	persons := map[peer.ID]string{memberID("me"): "mel", memberID("gone"): "mel", memberID("pc1"): "eve", memberID("pc2"): "eve"}
+	for _, c := range []struct {
+		about, jobs, text string
+		use               api.JobUse
+		want              int // an index, or -1 for an error
+	}{
+		{"a removed machine's job is one's own", "ada x, gone x", "x", api.UseEnter, 1},
+		{"and can be loaded", "ada x, gone x", "x", api.UseLoad, 1},
+		{"the newest of all machines", "gone x, me x", "x", api.UseEnd, 0},
+		{"removed on another machine", "ada x, gone x removed", "x", api.UseEnd, -1},
+		{"two machines are one member", "pc1 x, pc2 x", "x", api.UseEnd, 0},
+		{"a person before a node of that name", "eve x, pc2 x", "eve/x", api.UseEnter, 1},
+		{"a person without that job", "eve x", "eve/x", api.UseEnter, -1},
+		{"a node stands for its person", "pc2 x", "pc/x", api.UseEnter, 0},
+		{"so does a removed one", "me x service, gone x service ended", "gone/x", api.UseEnter, 0},
+		{"an admin's takeover does not displace a person", "bob x heir, me x service", "gone/x", api.UseEnter, 1},
+		{"a replacement without that job", "oldbob x service", "bob/x", api.UseEnter, 0},
+		{"a namesake cannot take over from a person", "nas x service, gone x service", "gone/x", api.UseEnter, 1},
+		{"until the job has ended", "nas x service, gone x service ended", "gone/x", api.UseEnter, 0},
+	} {
+		v := viewOf(c.jobs)
+		for i, m := range v.Members {
+			v.Members[i].Person = persons[m.ID]
+		}
+		if strings.HasPrefix(c.jobs, "nas ") {
+			v.Peers = func() []api.Peer { return []api.Peer{{ID: memberID("nas"), Name: "gone"}} }
+		}
+		found, err := Resolve(v, c.text, c.use)
+		if c.want < 0 && err == nil || c.want >= 0 && found.Job != jobID(c.want) {
+			t.Errorf("%s: got %+v, %v; want job %d", c.about, found, err, c.want)
+		}
+		if found.Person != persons[found.Submitter] {
+			t.Errorf("%s: the person is %q", c.about, found.Person)
 		}
 	}
 }

@@ -4,8 +4,6 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/libp2p/go-libp2p/core/peer"
-
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/shellword"
 )
@@ -16,7 +14,7 @@ type owners int
 const (
 	anyMember     owners = iota
 	soleMember           // only if no third member uses the name
-	trustedMember        // see View.trusts
+	trustedMember        // see search.trusts
 	noMember
 )
 
@@ -39,13 +37,13 @@ var rules = map[api.JobUse]rule{
 	api.UseEnter:  {owners: noMember, exposesCaller: true},
 }
 
-// IsOthersByBareName reports whether text has led the member self to another's job without naming that member.
-func IsOthersByBareName(found api.ResolvedJob, text string, self peer.ID) bool {
-	return found.Name == text && !found.Explicit && found.Submitter != self
+// IsOthersByBareName reports whether text has led the owner self to another's job without naming that member.
+func IsOthersByBareName(found api.ResolvedJob, text string, self api.Owner) bool {
+	return found.Name == text && !found.Explicit && !self.Same(found.Owner())
 }
 
 func (s search) ownName() (api.ResolvedJob, error) {
-	return s.pick(submittedBy(s.named, s.Self), s.named)
+	return s.pick(s.ownedLike(s.Self, s.named), s.named)
 }
 
 // ownRemovedName fails if the caller has removed its job of that name. A repeated command would otherwise go on
@@ -55,10 +53,10 @@ func (s search) ownRemovedName() (api.ResolvedJob, error) {
 		usable, err := s.isUsable(st)
 		return usable || err != nil
 	}
-	if !slices.ContainsFunc(submittedBy(withName(s.Removed, s.text), s.Self), wasMeant) {
+	if !slices.ContainsFunc(s.ownedLike(s.Self, withName(s.Removed, s.text)), wasMeant) {
 		return api.ResolvedJob{}, nil
 	}
-	others := submitters(s.othersJobs())
+	others := s.submitters(s.othersJobs())
 	if len(others) == 0 {
 		return fail(api.ErrUnknownJob, "your job named %q was removed", s.text)
 	}
@@ -67,17 +65,17 @@ func (s search) ownRemovedName() (api.ResolvedJob, error) {
 }
 
 func (s search) othersJobs() []api.JobStatus {
-	return filter(s.named, func(st api.JobStatus) bool { return st.Submitter != s.Self })
+	return filter(s.named, func(st api.JobStatus) bool { return !s.same(st.Submitter, s.Self) })
 }
 
 func (s search) othersName() (api.ResolvedJob, error) {
 	jobs := s.othersJobs()
-	others := submitters(jobs)
+	others := s.submitters(jobs)
 	switch {
 	case len(jobs) == 0:
 		return api.ResolvedJob{}, nil
 	case s.owners == noMember:
-		return fail(api.ErrUnknownJob, "this node has submitted no job named %q; "+
+		return fail(api.ErrUnknownJob, "you have no job named %q; "+
 			"for that of another member, use its ID, or %s outside OpenSSH", s.text, shellword.Quote("MEMBER/"+s.text))
 	case s.owners == soleMember && len(others) > 1:
 		return fail(api.ErrInput, "%d other members have a job named %q; name one as MEMBER/NAME: %s",

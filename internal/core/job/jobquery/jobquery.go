@@ -95,6 +95,7 @@ type Query struct {
 	Filter  protocol.JobFilter
 	Limit   int
 	AllOpen bool
+	Person  string // the node that lists turns it into Filter.Submitters
 
 	states []state // a job must have one of them, if there are any
 }
@@ -105,6 +106,7 @@ func Parse(in api.JobQuery) (Query, error) {
 		return Query{}, fmt.Errorf("%w: the limit must not be negative", api.ErrInput)
 	}
 	q := Query{Filter: protocol.JobFilter{Submitter: in.Submitter, Since: in.Since}, Limit: in.Limit, AllOpen: in.AllOpen}
+	q.Person = in.Person
 	if in.Name != "" {
 		q.Filter.Names = []string{in.Name}
 	}

@@ -31,6 +31,8 @@ type Receipt struct {
 type Fact struct {
 	Signed protocol.Signed
 	Body   *protocol.Fact
+	// Vouched means that a storing member has accepted the fact before, and has passed it on.
+	Vouched bool
 }
 
 // Verify decodes the records of a message and checks their signatures. It does not check that the
@@ -56,7 +58,7 @@ func Verify(d *protocol.Done) (Batch, error) {
 		if f.Job != d.Job {
 			return Batch{}, wrongJob()
 		}
-		b.Facts = append(b.Facts, Fact{signed, f})
+		b.Facts = append(b.Facts, Fact{Signed: signed, Body: f})
 	}
 	return b, nil
 }
@@ -83,7 +85,7 @@ func SignFact(f protocol.Fact, key crypto.PrivKey) (Fact, error) {
 		return Fact{}, err
 	}
 	body, err := protocol.OpenFact(signed)
-	return Fact{signed, body}, err
+	return Fact{Signed: signed, Body: body}, err
 }
 
 // Logs returns the stored logs of the runs in a batch, and the reports of stopped scripts, which are kept

@@ -111,7 +111,7 @@ func (s *Store) Read(ctx context.Context, job protocol.CID) (Batch, error) {
 		}
 	}, func(signed protocol.Signed) {
 		if f := new(protocol.Fact); protocol.Decode(signed.Body, f) == nil {
-			b.Facts = append(b.Facts, Fact{signed, f})
+			b.Facts = append(b.Facts, Fact{Signed: signed, Body: f})
 		}
 	})
 	return b, err

@@ -58,7 +58,7 @@ func TestForwards(t *testing.T) {
 		{Job: cid("api"), Task: "0/1", Port: 8000, Declared: true, Listening: true, Allowed: true},
 		{Job: cid("api"), Task: "0/1", Port: 9100, Listening: true, Allowed: true},
 	}
-	got := Viewer{"me", "m"}.Forwards(jobs, ports)
+	got := Viewer{api.Owner{Node: "me"}, "m"}.Forwards(jobs, ports)
 	for job, want := range map[string][]Forward{
 		"theirs": {{80, true, ""}},
 		"ended":  nil,

@@ -5,8 +5,6 @@ import (
 	"regexp"
 	"slices"
 
-	"github.com/libp2p/go-libp2p/core/peer"
-
 	"github.com/meshnode/meshnode/api"
 )
 
@@ -26,7 +24,7 @@ type Forward struct {
 
 // Viewer is the node from which the user looks at the mesh.
 type Viewer struct {
-	Node    peer.ID
+	Owner   api.Owner
 	Program string // how the user runs meshnode for that node
 }
 
@@ -37,14 +35,14 @@ func (v Viewer) Forwards(jobs []api.JobStatus, ports []api.Port) map[string][]Fo
 		byJob[p.Job.String()] = append(byJob[p.Job.String()], p)
 	}
 	all := map[string][]Forward{}
-	taken := map[string]bool{} // a name means this node's newest job that has not ended
+	taken := map[string]bool{} // a name means its owner's newest job that has not ended
 	for _, j := range jobs {
 		if j.State.Ended() {
 			continue
 		}
 		id := j.Job.String()
 		ref := id[:min(len(id), idPrefix)]
-		own := j.Submitter == v.Node
+		own := v.Owner.Same(j.Owner())
 		if own && !taken[j.Name] && plainName.MatchString(j.Name) {
 			taken[j.Name] = true
 			ref = j.Name

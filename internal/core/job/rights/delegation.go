@@ -33,11 +33,11 @@ type Delegations interface {
 }
 
 // RightTo returns what the delegation allows in the tasks of another job.
-func (d *Delegation) RightTo(m *protocol.Manifest) Right {
+func (d *Delegation) RightTo(o Owners, m *protocol.Manifest) Right {
 	if m.Access.Port == 0 {
 		return None
 	}
-	return min(Of(m, d.Manifest.Submitter), Port)
+	return min(Of(o, m, d.Manifest.Submitter), Port)
 }
 
 // CheckSigned fails with api.ErrNoAccess unless the manifest and the members' certificates allow the delegation.

@@ -1,4 +1,5 @@
-// Package rights decides what a member may do in the tasks of a job, from the job's signed manifest alone.
+// Package rights decides what a member may do in the tasks of a job, from the job's signed manifest and the
+// members' owners.
 //
 // Its functions do no I/O, and are safe for concurrent use.
 package rights
@@ -28,13 +29,19 @@ const (
 	Shell       // run commands, transfer files and connect to any port of the task
 )
 
+// Owners says which nodes belong together; see cluster.Cluster.
+type Owners interface {
+	// ActsFor reports whether a node is the submitter, or may act for the submitter's owner.
+	ActsFor(actor, submitter peer.ID) bool
+}
+
 // Of returns the right that a signed manifest gives a member. A role gives none.
-func Of(m *protocol.Manifest, member peer.ID) Right {
+func Of(o Owners, m *protocol.Manifest, member peer.ID) Right {
 	listedIn := func(list []string) bool {
 		return slices.Contains(list, member.String()) || slices.Contains(list, api.Everyone)
 	}
 	switch {
-	case member == m.Submitter || listedIn(m.Access.ShareShell):
+	case o.ActsFor(member, m.Submitter) || listedIn(m.Access.ShareShell):
 		return Shell
 	case listedIn(m.Access.SharePort):
 		return Port
@@ -44,12 +51,13 @@ func Of(m *protocol.Manifest, member peer.ID) Right {
 
 // Succeeds reports whether the users of a job may be led on to the job next. Anyone can sign a retry
 // with another script, so its submitter must have been able to do as much inside the job.
-func Succeeds(next *protocol.Manifest, job protocol.CID, m *protocol.Manifest) bool {
-	return next.Retry != nil && next.Retry.Job == job && Of(m, next.Submitter) == Shell
+func Succeeds(o Owners, next *protocol.Manifest, job protocol.CID, m *protocol.Manifest) bool {
+	return next.Retry != nil && next.Retry.Job == job && Of(o, m, next.Submitter) == Shell
 }
 
 // Roster is what a node knows of the members; see cluster.Cluster.
 type Roster interface {
+	Owners
 	HasRole(id peer.ID, role string) bool
 	Revoked(id peer.ID) (removed, compromised bool)
 }
@@ -63,7 +71,7 @@ func MayAdopt(r Roster, m *protocol.Manifest, member peer.ID) bool {
 
 // MayUpdate reports whether a member may take over the users of a service, and end it.
 func MayUpdate(r Roster, m *protocol.Manifest, member peer.ID) bool {
-	return Of(m, member) == Shell || MayAdopt(r, m, member)
+	return Of(r, m, member) == Shell || MayAdopt(r, m, member)
 }
 
 // Replaces reports whether the service next is a rightful update of a service.
@@ -73,12 +81,12 @@ func Replaces(r Roster, next *protocol.Manifest, job protocol.CID, m *protocol.M
 
 // Inherit returns the access to a member's retry of a job. The job's submitter keeps its access if it
 // has shared its own with that member.
-func Inherit(m *protocol.Manifest, retrier peer.ID) protocol.Access {
+func Inherit(o Owners, m *protocol.Manifest, retrier peer.ID) protocol.Access {
 	inherited := m.Access
 	next := &protocol.Manifest{Submitter: retrier, Access: inherited}
-	if Of(m, retrier) != Shell { // the earlier submitter does not choose who enters another's tasks
+	if Of(o, m, retrier) != Shell { // the earlier submitter does not choose who enters another's tasks
 		inherited.SharePort, inherited.ShareShell = nil, nil
-	} else if Of(next, m.Submitter) != Shell {
+	} else if Of(o, next, m.Submitter) != Shell {
 		inherited.ShareShell = slices.Concat(inherited.ShareShell, []string{m.Submitter.String()})
 	}
 	return inherited

@@ -44,7 +44,7 @@ func (s *Service) Resubmit(ctx context.Context, m protocol.Manifest) (protocol.C
 	m.Version = manifestVersion()
 	m.Nonce = make([]byte, 16)
 	_, _ = rand.Read(m.Nonce) // never fails
-	m.Access = rights.Inherit(&m, s.Cluster.ID())
+	m.Access = rights.Inherit(s.Cluster, &m, s.Cluster.ID())
 	m.Submitter = s.Cluster.ID()
 	m.Region = s.Cluster.Region()
 	m.Chosen = nil

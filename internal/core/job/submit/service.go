@@ -64,6 +64,9 @@ func (s *Service) predecessors(ctx context.Context, named []protocol.CID) (all [
 		if err := s.mayUpdate(job, m); err != nil {
 			return nil, err
 		}
+		if err := s.Cluster.CheckActingFor(ctx, m.Submitter); err != nil {
+			return nil, err
+		}
 		all = append(all, job)
 		manifests = append(manifests, m)
 	}
@@ -92,8 +95,8 @@ func (s *Service) inheritsPredecessor(ctx context.Context, m *protocol.Manifest,
 	switch {
 	case errors.Is(err, api.ErrEnded), errors.Is(err, api.ErrUnknownJob) && !client.MayReturn(err):
 		return false, nil
-	case err != nil: // it is out of reach, so only this node's own check at the submission of m counts
-		return m.Submitter == s.Cluster.ID(), nil
+	case err != nil: // it is out of reach, so only its owner's own check at the submission of m counts
+		return s.Cluster.ActsFor(s.Cluster.ID(), m.Submitter), nil
 	case !rights.Replaces(s.Cluster, m, job, earlier):
 		return false, nil
 	}
@@ -137,8 +140,8 @@ func (s *Service) mayUpdate(job protocol.CID, m *protocol.Manifest) error {
 	case m.Service.IsZero():
 		return fmt.Errorf("%w: job %s is not a service, so it cannot be updated; cancel it instead", api.ErrInput, job)
 	case !rights.MayUpdate(s.Cluster, m, s.Cluster.ID()):
-		return fmt.Errorf("%w: only the submitter of job %s, or a member that may enter it, can update it; "+
-			"an admin can once the submitter is removed", api.ErrNoAccess, job)
+		return fmt.Errorf("%w: only the owner of job %s, or a member that may enter it, can update it; "+
+			"an admin can once its submitter is removed", api.ErrNoAccess, job)
 	}
 	return nil
 }

@@ -85,6 +85,9 @@ func (v Verifier) OpenFrom(ctx context.Context, from peer.ID, d *protocol.Done) 
 		return !v.counts(r.Body.Worker, protocol.RoleWork, from) || ledger.Untrusted(v.Cluster, m, r.Body)
 	})
 	b.Facts = slices.DeleteFunc(b.Facts, func(f ledger.Fact) bool { return !v.FactCounts(m, f.Body, from) })
+	for i, f := range b.Facts {
+		b.Facts[i].Vouched = ByUser(f.Body) && v.vouches(from, f.Body.By)
+	}
 	return b, v.StoreInlined(ctx, b)
 }
 
@@ -189,8 +192,13 @@ func (v Verifier) HasTask(m *protocol.Manifest, k protocol.Key) bool {
 
 // AllowsFact reports whether a fact may enter its job's ledger, and counts a refusal if not. The fact has
 // passed OpenFrom, now or before it was stored, so a former admin's request stands.
-func (v Verifier) AllowsFact(m *protocol.Manifest, f *protocol.Fact) bool {
-	if ByUser(f) && f.By != m.Submitter && !v.wasAdmin(f.By) {
+//
+// WasAccepted means that this node or a storing member has allowed the fact before. The request of another machine
+// of the job's owner then stands too, although that machine may since have been stolen or given away.
+func (v Verifier) AllowsFact(m *protocol.Manifest, f *protocol.Fact, wasAccepted bool) bool {
+	owners := v.Cluster.People()
+	isOwners := owners.ActsFor(f.By, m.Submitter) || wasAccepted && owners.MayHaveActedFor(f.By, m.Submitter)
+	if ByUser(f) && !isOwners && !v.wasAdmin(f.By) {
 		v.Cluster.Refuse(api.RefusedCancel)
 		return false
 	}
@@ -212,7 +220,7 @@ func ByUser(f *protocol.Fact) bool {
 
 // MayCancel reports whether a member may cancel, stop or remove a job.
 func (v Verifier) MayCancel(by peer.ID, m *protocol.Manifest) bool {
-	return by == m.Submitter || slices.Contains(v.Cluster.SignedRoles(by), protocol.RoleAdmin)
+	return v.Cluster.ActsFor(by, m.Submitter) || slices.Contains(v.Cluster.SignedRoles(by), protocol.RoleAdmin)
 }
 
 func (v Verifier) wasAdmin(id peer.ID) bool {

@@ -24,6 +24,7 @@ import (
 	"github.com/meshnode/meshnode/internal/base/lifetime"
 	"github.com/meshnode/meshnode/internal/core/net/mesh/load"
 	"github.com/meshnode/meshnode/internal/core/net/mesh/mark"
+	"github.com/meshnode/meshnode/internal/core/net/mesh/people"
 	"github.com/meshnode/meshnode/internal/core/net/mesh/region"
 	"github.com/meshnode/meshnode/internal/core/net/mesh/view"
 	"github.com/meshnode/meshnode/internal/core/net/rpc"
@@ -43,6 +44,7 @@ type Membership interface {
 	Away() []view.Member
 	Roll() (ids []peer.ID, known bool)
 	Marks() *mark.Set
+	People() *people.Directory
 	LegacyMembers() map[peer.ID]time.Time
 	Changed() <-chan struct{}
 	Connected(peer.ID) bool
@@ -85,6 +87,7 @@ type Config struct {
 
 	Name         string         // of this node
 	Capabilities protocol.Needs // what this node offers to tasks
+	Disk         uint64         // see protocol.StoreSpace; may be 0
 	// Funcs maps the names of this program's functions to their IDs; see FuncID.
 	Funcs map[string]string
 }

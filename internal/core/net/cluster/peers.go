@@ -120,6 +120,7 @@ func (c *Cluster) peer(m view.Member) api.Peer {
 		Link: c.Link(m.ID), Since: m.Since, Turned: m.Turned, Suspected: m.Suspected, Died: m.Died, Portable: c.Portable(m.ID),
 		Draining: m.Draining && m.State != view.StateLeft && m.State != view.StateDead,
 	}
+	p.Person = c.People().Owner(m.ID).Person
 	stores := !m.Draining && c.HasRole(m.ID, protocol.RoleStore)
 	p.Outdated = p.Live() && stores && c.outdated(m.ID)
 	if m.Paused {

@@ -140,3 +140,23 @@ func (c *Cluster) keepsSegments(id peer.ID) bool {
 	last, _ := c.known.get(id)
 	return c.Wire.Has(id, protocol.FeatureSegments) || last.Segments && !c.Connected(id)
 }
+
+// SharedDisks returns the groups of live storing members whose stores are on one disk.
+func (c *Cluster) SharedDisks(ctx context.Context) (groups [][]peer.ID) {
+	spaces, at := c.Space(ctx), map[uint64]int{}
+	for _, id := range c.Storing() {
+		disk := spaces[id].Disk
+		if disk == 0 {
+			continue
+		}
+		if _, isKnown := at[disk]; !isKnown {
+			at[disk] = len(groups)
+			groups = append(groups, nil)
+		}
+		groups[at[disk]] = append(groups[at[disk]], id)
+	}
+	return slices.DeleteFunc(groups, func(group []peer.ID) bool { return len(group) == 1 })
+}
+
+// Disk identifies the disk of this node's store; see protocol.StoreSpace.
+func (c *Cluster) Disk() uint64 { return c.cfg.Disk }

@@ -75,8 +75,8 @@ func (m *Mesh) memberUp(p peer.ID, addrs []ma.Multiaddr) {
 }
 
 // Admitted returns all known current and removed members, sorted by ID. It includes members that
-// this node has never met.
-func (m *Mesh) Admitted() []api.Admission { return m.roster.List() }
+// this node has never met, but no ephemeral ones that have departed.
+func (m *Mesh) Admitted() []api.Admission { return m.AdmittedSince(time.Now()) }
 
 // LegacyMembers returns the members that run an incompatible earlier release, and when each was last seen.
 func (m *Mesh) LegacyMembers() map[peer.ID]time.Time { return m.gate.LegacyPeers() }
@@ -93,6 +93,7 @@ func (m *Mesh) connected(_ network.Network, c network.Conn) {
 	}
 	m.revoker.Schedule(p)
 	m.markSync.Schedule(p)
+	m.peopleSync.Schedule(p)
 	m.exits.connected(p)
 	m.dialer.Connected(c)
 	if m.regions.IsForeign(p) {

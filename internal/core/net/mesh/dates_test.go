@@ -56,7 +56,7 @@ func TestClockHoursOff(t *testing.T) {
 func TestClockDaysOffIsNamed(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		a := start(t, testConfig(t))
-		token, err := a.InviteSeveral(1, nil, protocol.MaxInviteValidity)
+		token, err := a.Invite(protocol.Terms{}, 1, nil, protocol.MaxInviteValidity)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -151,6 +151,9 @@ func (m *Mesh) contacts(now time.Time) []Contact {
 		if m.regions.IsForeign(p) {
 			continue // their own region judges their health
 		}
+		if m.departures.has(p) {
+			continue
+		}
 		c.Failure = m.dialer.LastFailure(p)
 		_, c.Since = m.view.State(p)
 		c.Connected = m.Connected(p)

@@ -26,10 +26,10 @@ const (
 	inviteOthers = 2
 )
 
-// InviteSeveral returns a token that admits the given number of nodes. Without roles it grants all
+// Invite returns a token that admits the given number of nodes. Without roles it grants all
 // of this node's roles, and a validity of zero means one day. If this node may not invite, the error
 // wraps protocol.ErrNotAdmin and names the members that may.
-func (m *Mesh) InviteSeveral(nodes int, roles []string, valid time.Duration) (string, error) {
+func (m *Mesh) Invite(terms protocol.Terms, nodes int, roles []string, valid time.Duration) (string, error) {
 	if len(roles) == 0 {
 		roles = m.Roles(m.id.ID)
 	}
@@ -49,7 +49,7 @@ func (m *Mesh) InviteSeveral(nodes int, roles []string, valid time.Duration) (st
 	}
 	addrs = append(addrs, m.publicContact(addrs)...)
 	now := time.Now()
-	token, err := protocol.NewTokenFor(nodes, m.id.Chain, m.id.Key, addrs, roles, now, now.Add(valid))
+	token, err := terms.NewToken(nodes, m.id.Chain, m.id.Key, addrs, roles, now, now.Add(valid))
 	if errors.Is(err, protocol.ErrNotAdmin) {
 		return "", fmt.Errorf("%w; %s", err, m.describeAdmins())
 	}
@@ -59,6 +59,12 @@ func (m *Mesh) InviteSeveral(nodes int, roles []string, valid time.Duration) (st
 	token.Region = m.id.Region
 	if err := m.tokens.Add(token, roles, nodes, now); err != nil {
 		return "", fmt.Errorf("inviting: %w", err)
+	}
+	if terms.Person != "" {
+		key, _ := token.Chain.Subject() // a new chain is well-formed
+		if err := m.people.AcceptToken(key, terms.Person); err != nil {
+			return "", fmt.Errorf("inviting: %w", err)
+		}
 	}
 	return token.String(), nil
 }

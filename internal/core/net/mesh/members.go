@@ -58,7 +58,10 @@ func (m *Mesh) Away() []view.Member {
 	}
 	var out []view.Member
 	for _, t := range all {
-		if state, _ := m.view.State(t.Peer); state != "" || len(out) >= maxAway || !m.isLocal(t.Peer) {
+		if len(out) == maxAway {
+			break
+		}
+		if state, _ := m.view.State(t.Peer); state != "" || !m.isLocal(t.Peer) || m.departures.has(t.Peer) {
 			continue
 		}
 		seen := time.Unix(t.Seen, 0)
@@ -70,8 +73,8 @@ func (m *Mesh) Away() []view.Member {
 	return out
 }
 
-// Roll returns the members of this node's region that were not removed, whether they are online or
-// not, sorted. Known is false while a node that joined someone else's mesh may not have learned the
+// Roll returns the members of this node's region that were not removed and have not departed, whether they
+// are online or not, sorted. Known is false while a node that joined someone else's mesh may not have learned the
 // roster yet.
 func (m *Mesh) Roll() (ids []peer.ID, known bool) {
 	known = m.joined.Load()
@@ -82,7 +85,7 @@ func (m *Mesh) Roll() (ids []peer.ID, known bool) {
 		region := cmp.Or(m.regions.RegionOf(e.Peer), m.marks.Of(e.Peer).Region)
 		presumed := region == "" && single
 		local := e.Peer == m.id.ID || region == m.id.Region || presumed
-		if local && m.roster.IsMember(e.Peer) {
+		if local && m.roster.IsMember(e.Peer) && !m.departures.has(e.Peer) {
 			ids = append(ids, e.Peer)
 		}
 	}
@@ -97,15 +100,16 @@ func (m *Mesh) Storing() (ids []peer.ID, known bool) {
 }
 
 // NameOf returns the name that a member had when it was last seen, or its ID if it never was.
-func (m *Mesh) NameOf(p peer.ID) string { return cmp.Or(m.lastName(p), p.String()) }
+func (m *Mesh) NameOf(p peer.ID) string { return cmp.Or(m.LastName(p), p.String()) }
 
-func (m *Mesh) lastName(p peer.ID) string {
+// LastName is like NameOf, but returns "" for a member that was never seen.
+func (m *Mesh) LastName(p peer.ID) string {
 	for _, member := range slices.Concat(m.Members(), m.Away()) {
 		if member.ID == p && member.Name != "" {
 			return member.Name
 		}
 	}
-	return ""
+	return m.lastSeen.NameOf(p)
 }
 
 // drainTimeout bounds the announcement that this node is draining or paused. Members learn of it

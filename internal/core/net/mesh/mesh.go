@@ -12,6 +12,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/crypto"
 	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/peer"
+	libp2p "github.com/libp2p/go-libp2p/core/protocol"
 	ma "github.com/multiformats/go-multiaddr"
 
 	"github.com/meshnode/meshnode/api"
@@ -23,6 +24,7 @@ import (
 	"github.com/meshnode/meshnode/internal/core/net/mesh/load"
 	"github.com/meshnode/meshnode/internal/core/net/mesh/mark"
 	"github.com/meshnode/meshnode/internal/core/net/mesh/nat"
+	"github.com/meshnode/meshnode/internal/core/net/mesh/people"
 	"github.com/meshnode/meshnode/internal/core/net/mesh/region"
 	"github.com/meshnode/meshnode/internal/core/net/mesh/setsync"
 	"github.com/meshnode/meshnode/internal/core/net/mesh/swim"
@@ -45,6 +47,9 @@ type Mesh struct {
 	marks    *mark.Set
 	markSync *setsync.Syncer
 
+	people     *people.Set
+	peopleSync *setsync.Syncer
+
 	host      host.Host
 	listeners *link.Listeners
 	traffic   *traffic
@@ -58,11 +63,12 @@ type Mesh struct {
 	gossip     *load.Gossip
 	duplicates *duplicate.Detector
 
-	book     *dial.Book
-	lastSeen *dial.LastSeen
-	dialer   *dial.Dialer
-	regions  *region.Directory
-	bridge   *region.Bridge
+	book       *dial.Book
+	lastSeen   *dial.LastSeen
+	dialer     *dial.Dialer
+	departures departures
+	regions    *region.Directory
+	bridge     *region.Bridge
 
 	nat     atomic.Pointer[nat.Service]     // nil before Run, and if every listen address is loopback
 	records atomic.Pointer[providerRecords] // nil before Run
@@ -109,6 +115,8 @@ func New(cfg Config) (*Mesh, error) {
 		ready: make(chan struct{}), done: make(chan struct{}),
 	}
 	m.roster.Clock = cfg.Clock
+	m.departures.mesh = m
+	m.departures.arrived.Store(time.Now().Unix())
 	m.view = view.New(id.ID, m.roster.IsMember)
 	m.view.Watch = cfg.Watch
 	m.exits.ownAddrs, m.exits.onExit = m.machineAddrs, m.noteExited
@@ -136,14 +144,9 @@ func (m *Mesh) assemble() {
 	cfg, self := m.cfg, m.id.ID
 	m.tokens = &auth.TokenLog{Dir: m.dir, Roster: m.roster, Sync: !cfg.Volatile, Logger: m.log}
 	revocations := auth.Revocations{Roster: m.roster, Logger: m.log, Enforce: m.enforceRemovals}
-	m.revoker = setsync.New(setsync.Config{
-		Host: m.host, Protocol: protocol.RemovalProtocol, Set: revocations, Logger: m.log,
-		IsMember: m.roster.IsMember, IsForeign: m.regions.IsForeign, Neighbor: m.randomNeighbor,
-	})
-	m.markSync = setsync.New(setsync.Config{
-		Host: m.host, Protocol: mark.Protocol, Set: m.marks, Logger: m.log,
-		IsMember: m.roster.IsMember, IsForeign: m.regions.IsForeign, Neighbor: m.randomNeighbor,
-	})
+	m.revoker = m.newSyncer(protocol.RemovalProtocol, revocations)
+	m.markSync = m.newSyncer(mark.Protocol, m.marks)
+	m.peopleSync = m.newSyncer(protocol.PeopleProtocol, m.people)
 	m.detector = swim.New(swim.Config{
 		Self: self, Region: m.id.Region, Calm: cfg.Calm, View: m.view, Roster: m.roster, Activity: &m.activity, Logger: m.log,
 		Meta: m.meta, IsLocal: m.isLocal, CheckRoom: m.checkRoom,
@@ -151,8 +154,7 @@ func (m *Mesh) assemble() {
 	})
 	m.dialer = dial.New(dial.Config{
 		Host: m.host, View: m.view, Book: m.book, LastSeen: m.lastSeen, Detector: m.detector, Logger: m.log,
-		Lookup: m.lookup, OnRefused: m.refused, GreetGap: cfg.GreetGap, Joining: m.id.Newcomer,
-		Skip: func(p peer.ID) bool { return m.isRemote(p) || m.isRemoved(p) },
+		Lookup: m.lookup, OnRefused: m.refused, GreetGap: cfg.GreetGap, Joining: m.id.Newcomer, Skip: m.departures.skipsDial,
 	})
 	m.gossip = load.New(load.Config{
 		Self: self, Boot: cfg.Boot, Slots: cfg.Slots, Members: m.view, IsMember: m.roster.IsMember, Refused: cfg.Refused, Logger: m.log,
@@ -166,6 +168,13 @@ func (m *Mesh) assemble() {
 		Host: m.host, Boot: cfg.Boot, Name: cfg.Name, Calm: cfg.Calm, Logger: m.log,
 		Addrs: m.addrs, IsMember: m.roster.IsMember, IsLocal: m.isLocal,
 	}
+}
+
+func (m *Mesh) newSyncer(id libp2p.ID, set setsync.Set) *setsync.Syncer {
+	return setsync.New(setsync.Config{
+		Host: m.host, Protocol: id, Set: set, Logger: m.log,
+		IsMember: m.roster.IsMember, IsForeign: m.regions.IsForeign, Neighbor: m.randomNeighbor,
+	})
 }
 
 // loadState loads what previous runs knew about the mesh.
@@ -192,6 +201,9 @@ func (m *Mesh) loadState(now time.Time) error {
 		return out
 	}
 	if err := m.loadMarks(); err != nil {
+		m.id.Damaged = append(m.id.Damaged, err)
+	}
+	if err := m.loadPeople(); err != nil {
 		m.id.Damaged = append(m.id.Damaged, err)
 	}
 	if m.id.Restored {

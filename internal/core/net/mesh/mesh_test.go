@@ -123,7 +123,7 @@ func pair(t *testing.T) (a, b *testNode) {
 // joining returns a configuration with a fresh token.
 func joining(t *testing.T, inviter *testNode) Config {
 	t.Helper()
-	token, err := inviter.InviteSeveral(1, nil, 0)
+	token, err := inviter.Invite(protocol.Terms{}, 1, nil, 0)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -443,7 +443,7 @@ func TestCloseWithoutRun(t *testing.T) {
 func TestRolesNarrowInvitations(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		a := start(t, testConfig(t))
-		token, err := a.InviteSeveral(1, []string{protocol.RoleWork}, time.Hour)
+		token, err := a.Invite(protocol.Terms{}, 1, []string{protocol.RoleWork}, time.Hour)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -453,10 +453,10 @@ func TestRolesNarrowInvitations(t *testing.T) {
 		if got := b.Roles(b.ID()); !slices.Equal(got, []string{protocol.RoleWork}) {
 			t.Errorf("roles %v", got)
 		}
-		if _, err := b.InviteSeveral(1, nil, 0); !errors.Is(err, protocol.ErrNotAdmin) {
+		if _, err := b.Invite(protocol.Terms{}, 1, nil, 0); !errors.Is(err, protocol.ErrNotAdmin) {
 			t.Errorf("a worker invited: %v", err)
 		}
-		if _, err := a.InviteSeveral(1, []string{"king"}, 0); err == nil {
+		if _, err := a.Invite(protocol.Terms{}, 1, []string{"king"}, 0); err == nil {
 			t.Error("an unknown role was given")
 		}
 	})

@@ -54,7 +54,13 @@ func (m *Mesh) WatchRegion(region string) (members []view.Member, known bool) {
 // FetchRegion asks another region for its members, including dead ones. It fails with ErrNoRegion
 // or with the error of the last contact tried.
 func (m *Mesh) FetchRegion(ctx context.Context, region string) ([]view.Member, error) {
-	return m.bridge.Fetch(ctx, region)
+	members, err := m.bridge.Fetch(ctx, region)
+	for _, member := range members {
+		if _, isEphemeral := m.roster.EphemeralSince(member.ID); isEphemeral {
+			m.lastSeen.Observe([]view.Member{member}, time.Now()) // nothing else shows that it has not departed
+		}
+	}
+	return members, err
 }
 
 // Connected reports whether there is a connection to p.

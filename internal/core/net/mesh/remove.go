@@ -60,16 +60,21 @@ func (m *Mesh) Remove(ctx context.Context, p peer.ID, compromised, withInvited b
 			return api.Removed{}, fmt.Errorf("%s invited this node or one of its inviters: remove it without the nodes that it invited", p)
 		}
 	}
-	name := strings.ToValidUTF8(m.lastName(p), "")
-	r := protocol.Removal{Subject: p, Name: name, Compromised: compromised, At: m.cfg.Clock().Unix(), Stay: stay}
+	name := strings.ToValidUTF8(m.LastName(p), "")
+	m.syncPeople(ctx)
+	statements, accepted := m.People().InEffect(p)
+	r := protocol.Removal{Subject: p, Name: name, Compromised: compromised, At: m.cfg.Clock().Unix(), Stay: auth.StayWith(stay, statements)}
 	all := []protocol.Removal{r}
 	if founder { // the founder also holds the mesh key
 		r.Subject, r.Key, r.Stay = m.id.Mesh, true, []peer.ID{p}
 		all = append(all, r)
 	}
 	confirmed, live, err := m.publish(ctx, all)
-	remaining := slices.DeleteFunc(slices.Clone(stay), func(id peer.ID) bool { return m.roster.RemovalOf(id) != nil })
-	return api.Removed{Told: confirmed, Live: live, LetIn: remaining}, err
+	removed := api.Removed{Told: confirmed, Live: live, LetIn: slices.DeleteFunc(slices.Clone(stay), m.isRemoved)}
+	if compromised {
+		removed.Accepted = slices.DeleteFunc(accepted, m.isRemoved)
+	}
+	return removed, err
 }
 
 // RevokeToken revokes the token with the given key. Nodes that have already used it remain members. It
@@ -130,6 +135,7 @@ func (m *Mesh) enforceRemovals() {
 		m.fail(out)
 		return
 	}
+	m.refreshPeople()
 	m.view.Refresh(time.Now())
 	m.view.Notify() // repair stops waiting for a removed member, even one that was already offline
 	for _, p := range m.host.Network().Peers() {

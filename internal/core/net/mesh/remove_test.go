@@ -184,7 +184,7 @@ func TestFounderRemoved(t *testing.T) {
 func TestWhoMayRemove(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		a := start(t, testConfig(t))
-		token, err := a.InviteSeveral(1, []string{protocol.RoleWork}, time.Hour)
+		token, err := a.Invite(protocol.Terms{}, 1, []string{protocol.RoleWork}, time.Hour)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -231,7 +231,7 @@ func TestTokenForSeveral(t *testing.T) {
 				}
 			}
 		}
-		token, err := a.InviteSeveral(2, nil, 0)
+		token, err := a.Invite(protocol.Terms{}, 2, nil, 0)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -245,7 +245,7 @@ func TestTokenForSeveral(t *testing.T) {
 		if err := awaitExit(t, join(token)); !errors.Is(err, auth.ErrSpent) {
 			t.Errorf("a third node: %v", err)
 		}
-		if token, err = a.InviteSeveral(2, nil, 0); err != nil {
+		if token, err = a.Invite(protocol.Terms{}, 2, nil, 0); err != nil {
 			t.Fatal(err)
 		}
 		nodes = append(nodes, join(token))
@@ -263,7 +263,7 @@ func TestTokenForSeveral(t *testing.T) {
 		}
 		awaitAlive(t, 4, append(nodes, a)...)
 		for _, n := range []int{0, protocol.MaxInvited + 1} {
-			if _, err := a.InviteSeveral(n, nil, 0); err == nil {
+			if _, err := a.Invite(protocol.Terms{}, n, nil, 0); err == nil {
 				t.Errorf("a token for %d nodes", n)
 			}
 		}

@@ -27,6 +27,8 @@ const (
 	// maxTickDelay is how late a tick may be before this node considers itself overloaded and stops
 	// blaming others for their silence.
 	maxTickDelay = 150 * time.Millisecond
+	// sleepGap is the time between two ticks which shows that the machine was suspended.
+	sleepGap = time.Minute
 	// readyTimeout bounds how long a restarted node looks for a known member before it reports
 	// ready.
 	readyTimeout = 1500 * time.Millisecond
@@ -66,6 +68,7 @@ func (m *Mesh) serve(ctx context.Context) error {
 	defer end()
 	// A peer that connected before this would take the node for one of an earlier release.
 	defer link.Handle(m.host, mark.Protocol, m.markSync.Serve)()
+	defer link.Handle(m.host, protocol.PeopleProtocol, m.peopleSync.Serve)()
 	if err := listen(m.host.Network().(listener), m.cfg, m.dir); err != nil {
 		return err
 	}
@@ -92,7 +95,7 @@ func (m *Mesh) serve(ctx context.Context) error {
 
 	children := []func(context.Context){
 		m.dialer.Run, m.bridge.Run, m.gossip.Run, m.duplicates.Run, m.revoker.Run, m.detector.Run,
-		m.markSync.Run, m.awaitReady, m.antiEntropy, m.maintain,
+		m.markSync.Run, m.peopleSync.Run, m.awaitReady, m.antiEntropy, m.maintain,
 	}
 	if m.cfg.external {
 		traversal := nat.New(nat.Config{
@@ -131,6 +134,7 @@ func (m *Mesh) watchConns() (stop func()) {
 		}
 	}
 	m.markSync.Schedule(m.host.Network().Peers()...)
+	m.peopleSync.Schedule(m.host.Network().Peers()...)
 	return func() { m.host.Network().StopNotify(notifiee) }
 }
 
@@ -163,6 +167,7 @@ func (m *Mesh) maintain(ctx context.Context) {
 		if now.Sub(last) > maintainInterval+maxTickDelay {
 			late = now
 		}
+		hasSlept := now.Round(0).Sub(last.Round(0)) > sleepGap // the monotonic clock stops meanwhile
 		last = now
 		m.view.Refresh(now)
 		if now.Sub(late) > dial.StaleAfter {
@@ -177,6 +182,9 @@ func (m *Mesh) maintain(ctx context.Context) {
 		}
 		at := m.addrs()
 		moved := !slices.EqualFunc(at, announced, ma.Multiaddr.Equal)
+		if moved || hasSlept {
+			m.departures.arrived.Store(now.Unix())
+		}
 		if moved {
 			m.dialer.NetworkChanged()
 		}
@@ -214,6 +222,7 @@ func (m *Mesh) awaitReady(ctx context.Context) {
 			m.fail(err)
 			return
 		}
+		m.syncPeople(ctx) // its token may give it an owner
 	}
 	m.joined.Store(true)
 	if err := m.save(false); err != nil { // otherwise a new node that is killed early would know no members

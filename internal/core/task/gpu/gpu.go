@@ -1,7 +1,7 @@
 // Package gpu finds a machine's GPUs, and restricts a process to some of them. It uses nvidia-smi,
 // sysfs and environment variables, so it needs neither cgo nor a driver's library.
 //
-// All functions are safe for concurrent use.
+// All functions, but not the methods of Claims, are safe for concurrent use.
 package gpu
 
 import (
@@ -43,6 +43,10 @@ type device struct {
 // An error describes devices that were left out, and the others are returned with it. A machine without
 // GPUs is not an error.
 func Detect(ctx context.Context, lookupEnv func(string) (string, bool)) ([]protocol.GPU, error) {
+	return (*Claims)(nil).Detect(ctx, lookupEnv)
+}
+
+func detect(ctx context.Context, lookupEnv func(string) (string, bool)) ([]device, error) {
 	visible, restricted := lookupEnv(cudaVariable)
 	if restricted && len(parseVisible(visible)) == 0 {
 		return nil, nil
@@ -51,9 +55,10 @@ func Detect(ctx context.Context, lookupEnv func(string) (string, bool)) ([]proto
 	text, err := query(ctx, "--query-gpu=index,uuid,name,memory.total", "--format=csv,noheader,nounits")
 	if errors.Is(err, exec.ErrNotFound) {
 		if len(Inherited(lookupEnv)) == 0 && ROCmInfo() != "" {
-			return amdCards("/")
+			cards, err := amdCards("/")
+			return asDevices(cards), err
 		}
-		return fromVariables(lookupEnv), nil
+		return asDevices(fromVariables(lookupEnv)), nil
 	}
 	devices, badLine := parseDevices(text)
 	err = cmp.Or(badLine, err)
@@ -67,11 +72,14 @@ func Detect(ctx context.Context, lookupEnv func(string) (string, bool)) ([]proto
 		devices, unknown = selectVisible(devices, parseVisible(visible))
 		err = errors.Join(err, unknown)
 	}
-	var gpus []protocol.GPU
-	for _, d := range devices[:min(len(devices), protocol.MaxGPUs)] {
-		gpus = append(gpus, d.GPU)
+	return devices, err
+}
+
+func asDevices(gpus []protocol.GPU) (devices []device) {
+	for _, g := range gpus {
+		devices = append(devices, device{GPU: g})
 	}
-	return gpus, err
+	return devices
 }
 
 // query returns the standard output of nvidia-smi, where it also prints its errors.

@@ -46,9 +46,9 @@ func (f *Finder) member() peer.ID {
 // RightTo returns what the Finder's user may do in a job's tasks.
 func (f *Finder) RightTo(m *protocol.Manifest) rights.Right {
 	if f.actsFor == nil {
-		return rights.Of(m, f.Cluster.ID())
+		return rights.Of(f.Cluster, m, f.Cluster.ID())
 	}
-	return f.actsFor.RightTo(m)
+	return f.actsFor.RightTo(f.Cluster, m)
 }
 
 // NotShared returns the error for a job to which the Finder's user has no right.

@@ -178,5 +178,5 @@ func (s *search) succeeds(ctx context.Context, candidate, ended api.JobStatus) b
 		return false
 	}
 	next, err := s.manifest(ctx, candidate)
-	return err == nil && rights.Succeeds(next, ended.Job, m)
+	return err == nil && rights.Succeeds(s.Cluster, next, ended.Job, m)
 }

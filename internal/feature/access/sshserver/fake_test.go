@@ -200,7 +200,7 @@ func newWorker(t testing.TB, m *protocol.Manifest) *worker {
 	w.Server = NewServer(func(id peer.ID) bool {
 		_, removed := w.removed.Load(id)
 		return !removed
-	})
+	}, roster{})
 	w.start(m)
 	t.Cleanup(w.serving.Wait)
 	return w

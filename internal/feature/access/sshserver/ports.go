@@ -39,7 +39,7 @@ func (s *Server) Ports(ctx context.Context, member peer.ID) []api.Port {
 	defer cancel()
 	lists := make([][]api.Port, len(runs))
 	fanout.Each(len(runs), runs, func(i int, r *run) {
-		lists[i] = describePorts(tasks[i], r.manifest.Access.Port, r.listening(ctx), rights.Of(r.manifest, member))
+		lists[i] = describePorts(tasks[i], r.manifest.Access.Port, r.listening(ctx), rights.Of(s.owners, r.manifest, member))
 	})
 	return slices.Concat(lists...)
 }

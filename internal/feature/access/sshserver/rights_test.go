@@ -17,7 +17,7 @@ func TestOnlyMembersWithAShellReplaceAService(t *testing.T) {
 	}
 	for by, want := range map[peer.ID]bool{alice: true, bob: true, carol: false, dave: false} {
 		if rights.Replaces(roster{admin: dave}, update(by), request.Job, old) != want {
-			t.Errorf("the answer for a member with the right %d is %v", rights.Of(old, by), !want)
+			t.Errorf("the answer for a member with the right %d is %v", rights.Of(roster{}, old, by), !want)
 		}
 	}
 	if rights.Replaces(roster{admin: dave}, update(alice), protocol.JobID(nil), old) {
@@ -30,6 +30,8 @@ func TestOnlyMembersWithAShellReplaceAService(t *testing.T) {
 
 // roster has one admin and at most one removed member.
 type roster struct{ admin, removed peer.ID }
+
+func (roster) ActsFor(actor, submitter peer.ID) bool { return actor == submitter }
 
 func (r roster) HasRole(id peer.ID, role string) bool {
 	return role != protocol.RoleAdmin || id == r.admin

@@ -48,6 +48,7 @@ type Server struct {
 	Delegations rights.Delegations
 
 	isMember func(peer.ID) bool
+	owners   rights.Owners
 
 	mu          sync.Mutex
 	runs        map[Request]*run // the newest of each task; it may have ended
@@ -55,8 +56,8 @@ type Server struct {
 }
 
 // NewServer returns a Server. IsMember reports whether a node has been neither removed nor has expired.
-func NewServer(isMember func(peer.ID) bool) *Server {
-	return &Server{isMember: isMember, runs: map[Request]*run{}, connections: map[peer.ID]int{}}
+func NewServer(isMember func(peer.ID) bool, owners rights.Owners) *Server {
+	return &Server{isMember: isMember, owners: owners, runs: map[Request]*run{}, connections: map[peer.ID]int{}}
 }
 
 // Attach returns the configuration with which a script's runs offer themselves to the server, or nil
@@ -183,9 +184,9 @@ func (s *Server) admit(ctx context.Context, c *connection, q Request) byte {
 			return answerRefused
 		}
 		c.delegation = d
-		c.right = d.RightTo(c.run.manifest)
+		c.right = d.RightTo(s.owners, c.run.manifest)
 	default:
-		c.right = rights.Of(c.run.manifest, c.member)
+		c.right = rights.Of(s.owners, c.run.manifest, c.member)
 	}
 	if c.right == rights.None {
 		return answerRefused

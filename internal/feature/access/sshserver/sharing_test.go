@@ -14,14 +14,14 @@ import (
 func TestRetries(t *testing.T) {
 	m := shared()
 	for who, trusted := range map[peer.ID]bool{alice: true, bob: true, carol: false, dave: false} {
-		next := &protocol.Manifest{Submitter: who, Retry: &protocol.Retry{Job: request.Job}, Access: rights.Inherit(m, who)}
-		if got := rights.Succeeds(next, request.Job, m); got != trusted {
+		next := &protocol.Manifest{Submitter: who, Retry: &protocol.Retry{Job: request.Job}, Access: rights.Inherit(roster{}, m, who)}
+		if got := rights.Succeeds(roster{}, next, request.Job, m); got != trusted {
 			t.Errorf("a retry by %s: got trusted = %t", who, got)
 		}
-		if got := rights.Of(next, alice) == rights.Shell && rights.Of(next, carol) == rights.Port; got != trusted {
+		if got := rights.Of(roster{}, next, alice) == rights.Shell && rights.Of(roster{}, next, carol) == rights.Port; got != trusted {
 			t.Errorf("a retry by %s has the access %+v", who, next.Access)
 		}
-		if rights.Succeeds(next, protocol.JobID(nil), m) {
+		if rights.Succeeds(roster{}, next, protocol.JobID(nil), m) {
 			t.Error("it succeeds another job too")
 		}
 	}

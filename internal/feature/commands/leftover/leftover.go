@@ -168,9 +168,13 @@ func (s *Service) Run(ctx context.Context) {
 
 // read is the handler of readCall.
 func (s *Service) read(_ context.Context, from peer.ID, q *readRequest) (*readResponse, error) {
-	prefix, a := fmt.Sprintf("%s.%s.", q.Job, from), &readResponse{}
-	var tasks []int
 	entries, _ := os.ReadDir(s.cfg.Dir) // it may not exist yet
+	submitter, a := submitterOf(q.Job, entries), &readResponse{}
+	if !s.cfg.Cluster.ActsFor(from, submitter) {
+		return a, nil
+	}
+	prefix := fmt.Sprintf("%s.%s.", q.Job, submitter)
+	var tasks []int
 	for _, e := range entries {
 		text, ours := strings.CutPrefix(e.Name(), prefix)
 		if index, err := strconv.Atoi(text); ours && err == nil && index >= q.Task {
@@ -199,8 +203,8 @@ func (s *Service) read(_ context.Context, from peer.ID, q *readRequest) (*readRe
 // Fetch writes the reports that the workers of a job have kept to w. If one of them cannot be reached, it
 // fails with api.ErrUnreachable after the others.
 func (s *Service) Fetch(ctx context.Context, st protocol.JobState, workers []peer.ID, w io.Writer) error {
-	if st.Submitter != s.cfg.Cluster.ID() {
-		return fmt.Errorf("%w: only node %s can fetch the files that job %s did not return", api.ErrNotSubmitter, st.Submitter, st.Job)
+	if !s.cfg.Cluster.ActsFor(s.cfg.Cluster.ID(), st.Submitter) {
+		return fmt.Errorf("%w: only the owner of node %s can fetch the files that job %s did not return", api.ErrNotSubmitter, st.Submitter, st.Job)
 	}
 	var missed error
 	for _, worker := range workers {
@@ -227,4 +231,16 @@ func (s *Service) Fetch(ctx context.Context, st protocol.JobState, workers []pee
 		}
 	}
 	return missed
+}
+
+// submitterOf returns the submitter in the names of a job's reports, or "" if the job has no report.
+func submitterOf(job protocol.CID, reports []fs.DirEntry) peer.ID {
+	for _, e := range reports {
+		if rest, isOfJob := strings.CutPrefix(e.Name(), job.String()+"."); isOfJob {
+			text, _, _ := strings.Cut(rest, ".")
+			id, _ := peer.Decode(text) // this node wrote it
+			return id
+		}
+	}
+	return ""
 }

@@ -58,6 +58,9 @@ type Facts struct {
 	Cgroups   *cgroup.Tree // nil unless scripts get cgroups
 	NoCgroups error        // why a delegated cgroup cannot be used
 
+	Ownership   api.Ownership
+	SharedDisks [][]peer.ID // see cluster.Cluster
+
 	Exposure       api.Exposure
 	PortableActors []string // the durable actors whose majority needs a portable node
 }
@@ -74,5 +77,6 @@ func (f Facts) Findings() []Finding {
 		enforcement(runsCommands, f.Cgroups.GroupProcesses(), f.NoCgroups), mounts(runsCommands, f.NoMounts), ranks(runsCommands, f.NoRankNetwork),
 		images(runsCommands, f.NoImages), kernel(f.Layers, f.NoLayers), jobs(f.waitingWithNames()), lasting(f.Lasting, f.Now),
 		outages(f.Actors, f.Mesh), portables(f.Exposure, f.PortableActors), refused(f.Refused),
+		sharedDisks(f.SharedDisks, f.Peers), owner(f.Ownership, f.Self),
 	)
 }

@@ -88,7 +88,7 @@ func TestOfflineAfterAFailedFirstStart(t *testing.T) {
 func TestOfflineDialsMembers(t *testing.T) {
 	ours, theirs := homeIn(t.TempDir()), homeIn(t.TempDir())
 	a, stopA := run(t, theirs, "")
-	token, err := a.InviteSeveral(1, nil, 0)
+	token, err := a.Invite(protocol.Terms{}, 1, nil, 0)
 	if err != nil {
 		t.Fatal(err)
 	}

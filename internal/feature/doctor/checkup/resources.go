@@ -1,6 +1,7 @@
 package checkup
 
 import (
+	"errors"
 	"fmt"
 	"math"
 	"strings"
@@ -71,9 +72,12 @@ func gpus(offered []protocol.GPU, err error) (out []Finding) {
 	if len(offered) > 0 {
 		out = append(out, ok("GPUs", "tasks may reserve %s: %s", count(len(offered), "GPU"), strings.Join(gpu.IDs(offered), ", ")))
 	}
+	hint := "check nvidia-smi and CUDA_VISIBLE_DEVICES, and restart this node"
+	if errors.Is(err, gpu.ErrClaimed) {
+		hint = "the node that starts first takes them; to divide them, start each node with its own CUDA_VISIBLE_DEVICES"
+	}
 	if err != nil {
-		out = append(out, problem("GPUs", Warn, "the node does not offer all of its GPUs: "+strings.ReplaceAll(err.Error(), "\n", "; "),
-			"check nvidia-smi and CUDA_VISIBLE_DEVICES, and restart this node"))
+		out = append(out, problem("GPUs", Warn, "the node does not offer all of its GPUs: "+strings.ReplaceAll(err.Error(), "\n", "; "), hint))
 	}
 	return out
 }

@@ -16,6 +16,7 @@ type JobQuery struct {
 	AllOpen    bool   `url:"all_open"`
 	Name       string `url:"name"`
 	Submitter  string `url:"submitter"`
+	Person     string `url:"person"`
 	States     string `url:"state"` // separated by commas
 	Since      string `url:"since"` // RFC 3339
 	SkipActors bool   `url:"skip_actors"`
@@ -25,7 +26,7 @@ type JobQuery struct {
 func EncodeJobQuery(q api.JobQuery) JobQuery {
 	out := JobQuery{
 		N: q.Limit, AllOpen: q.AllOpen, SkipActors: !q.CheckActors,
-		Name: q.Name, Submitter: q.Submitter.String(), States: strings.Join(q.States, ","),
+		Name: q.Name, Submitter: q.Submitter.String(), Person: q.Person, States: strings.Join(q.States, ","),
 	}
 	if !q.Since.IsZero() {
 		out.Since = q.Since.UTC().Format(time.RFC3339Nano)
@@ -35,7 +36,7 @@ func EncodeJobQuery(q api.JobQuery) JobQuery {
 
 // Decode reverses EncodeJobQuery. It fails with api.ErrInput.
 func (q JobQuery) Decode() (out api.JobQuery, err error) {
-	out = api.JobQuery{Limit: q.N, AllOpen: q.AllOpen, CheckActors: !q.SkipActors, Name: q.Name}
+	out = api.JobQuery{Limit: q.N, AllOpen: q.AllOpen, CheckActors: !q.SkipActors, Name: q.Name, Person: q.Person}
 	if q.States != "" {
 		out.States = strings.Split(q.States, ",")
 	}

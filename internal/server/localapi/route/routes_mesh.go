@@ -37,7 +37,13 @@ var (
 	// RemoveMember takes `{"id", "compromised", "with_invited"}`, and returns the outcome as in
 	// `member remove`.
 	RemoveMember = call[Removal, api.Removed]("POST /v1/members/remove", quick)
-	// Invite takes `{"roles", "for", "nodes"}` or `{}`, and returns `{"token"}`.
+	// AskOwner makes the node ask to belong to `{"person"}`, and returns `{"person", "asks_for", "conflict"}`.
+	AskOwner = call[Person, api.Ownership]("POST /v1/members/owner")
+	// AcceptMember agrees to the request of the node `{"id"}`, and returns the same fields for that node.
+	AcceptMember = call[Member, api.Ownership]("POST /v1/members/accept")
+	// UsageByOwner returns what the nodes have run `{"since"}` a time, as in `usage`.
+	UsageByOwner = call[Period, api.UsageReport]("POST /v1/usage/owners")
+	// Invite takes `{"roles", "for", "nodes", "person", "ephemeral"}` or `{}`, and returns `{"token"}`.
 	Invite = call[api.InviteOptions, InviteReply]("POST /v1/invite", quick)
 	// Invitations returns the invitations that can still admit a member.
 	Invitations = call[None, []api.Invitation]("GET /v1/invitations", quick)
@@ -67,6 +73,18 @@ type (
 		ID peer.ID `json:"id"`
 		api.RemoveOptions
 	}
+	// Person names a person.
+	Person struct {
+		Person string `json:"person"`
+	}
+	// Member identifies a member.
+	Member struct {
+		ID peer.ID `json:"id"`
+	}
+	// Period is the time from Since until now.
+	Period struct {
+		Since time.Time `json:"since"`
+	}
 	// Duration is the length of a pause.
 	Duration struct {
 		For time.Duration `json:"for,omitempty"`
@@ -83,5 +101,8 @@ type (
 	// InviteReply holds a join token.
 	InviteReply struct {
 		Token string `json:"token"`
+		// These repeat the request, which a node of an earlier release would silently ignore.
+		Person    string `json:"person,omitempty"`
+		Ephemeral bool   `json:"ephemeral,omitempty"`
 	}
 )

@@ -141,7 +141,7 @@ function slowest(runs, now, names, act) {
 function facts(v, names) {
   const j = v.job;
   const rows = [
-    ['job', j.job], ['submitted by', names.of(j.submitter)], ['started', j.started ? clock(j.started) : 'not yet'], ['finished', j.finished && clock(j.finished)],
+    ['job', j.job], ['owner', j.person], ['submitted by', names.of(j.submitter)], ['started', j.started ? clock(j.started) : 'not yet'], ['finished', j.finished && clock(j.finished)],
     ['ranks', j.ranks && count(j.ranks.nodes, 'node') + (j.ranks.host_network ? ' on the machines’ network' : ' on a private network')],
     ['place in the queue', j.place && number(j.place)], ['nodes', j.nodes && j.nodes.map((s) => names.short(s)).join(', ')],
     ['longest task', j.run_time_ns && span(j.run_time_ns / 1e6)], ['peak memory', j.peak_memory && bytes(j.peak_memory)], ['CPU time', j.cpu_time_ns && span(j.cpu_time_ns / 1e6)],

@@ -103,6 +103,7 @@ function nodeCard(p, now, act, usage) {
     h('div', { class: 'who' }, h('button', { class: 'link', title: 'Show details', onclick: () => act.node(p) }, name(p.name || shortID(p.id))), state && h('span', { class: 'state' }, state)),
     alive && slots(p, busy),
     h('div', { class: 'facts' },
+      p.person && h('span', null, 'owner: ', name(p.person)),
       alive ? h('span', null, load) : h('span', null, 'it gets no tasks'),
       alive && h('span', null, bytes(p.bytes) + ' stored', p.latency > 0 && ' · ' + span(p.latency * 1000) + ' latency')),
     alive && meters(p, usage));
@@ -111,7 +112,7 @@ function nodeCard(p, now, act, usage) {
 // nodeView tells all that is known of a node.
 export function nodeView(p, close) {
   const rows = [
-    ['ID', p.id], ['state', p.state + (p.doubt ? ' (' + p.doubt + ' failed)' : '') + (p.draining ? ', draining' : '')], ['region', p.region], ['version', p.version],
+    ['ID', p.id], ['owner', p.person], ['state', p.state + (p.doubt ? ' (' + p.doubt + ' failed)' : '') + (p.draining ? ', draining' : '')], ['region', p.region], ['version', p.version],
     ['addresses', (p.addrs || []).join('\n')], ['tasks', `${p.running} running in ${count(p.slots, 'slot')}, ${p.queued} queued`],
     ['memory', p.memory > 0 && `${bytes(p.free_memory)} of ${bytes(p.memory)} available for tasks`], ['stored', `${bytes(p.bytes)} in ${count(p.blocks, 'block')}, ${bytes(p.free_disk)} free`],
     ['program kinds', (p.kinds || []).join(', ')], ['functions', (p.funcs || []).join(', ')], ['labels', (p.labels || []).join(', ')],
@@ -175,7 +176,7 @@ const ended = (j) => ['final', 'failed', 'cancelled'].includes(j.state);
 function jobRow(j, mesh, names) {
   const took = j.started ? span((j.finished ? Date.parse(j.finished) : mesh.at) - Date.parse(j.started)) : '–';
   return h('tr', { key: j.job },
-    h('th', { scope: 'row' }, h('a', { href: '#/job/' + j.job }, name(j.name || shortID(j.job))), j.name && h('small', { title: j.job }, ' ' + shortID(j.job))),
+    h('th', { scope: 'row' }, h('a', { href: '#/job/' + j.job }, name(j.name || shortID(j.job))), j.name && h('small', { title: j.job }, ' ' + shortID(j.job)), j.person && !mesh.scripts[j.job] && h('small', null, ' · ', name(j.person))),
     h('td', null, pill(j)),
     h('td', null, mesh.scripts[j.job] ? scriptPhase(j, mesh.scripts[j.job], names) : progress(j)),
     h('td', null, took),

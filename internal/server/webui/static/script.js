@@ -23,7 +23,7 @@ export function scriptPhase(job, script, names) {
   const isPlaced = job.running > 0 || Boolean(job.finished); // otherwise its nodes are those of earlier runs
   const where = isPlaced && job.nodes?.length ? ' on ' + nodeList(job.nodes, names) : '';
   const phase = script.phase || (where ? 'ran' : 'ended');
-  return h('div', { class: 'phase' }, name(phase + where), h('span', null, ' · from ', name(names.short(job.submitter))));
+  return h('div', { class: 'phase' }, name(phase + where), h('span', null, ' · from ', name(job.person || names.short(job.submitter))));
 }
 
 /**
@@ -34,7 +34,7 @@ export function scriptPhase(job, script, names) {
  */
 export function arrayOrigin(job, names) {
   const where = job.running > 0 && job.nodes?.length ? ', running on ' + nodeList(job.nodes, names) : '';
-  return name('From ' + names.short(job.submitter) + where);
+  return name('From ' + (job.person || names.short(job.submitter)) + where);
 }
 
 /**

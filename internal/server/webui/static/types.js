@@ -60,6 +60,7 @@
  * @property {string} state
  * @property {string} error
  * @property {string} submitter
+ * @property {string} [person]
  * @property {{script?: boolean}} policy
  * @property {string} waiting
  * @property {string} [cause]

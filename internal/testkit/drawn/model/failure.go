@@ -37,6 +37,7 @@ const (
 	HiddenEdit        Rule = "hidden-edit"        // a returned file is newer than an edit that it lacks
 	ExposedSecret     Rule = "exposed-secret"     // a node stores a credential in clear text
 	Trespass          Rule = "trespass"           // a member without the right changed another's job
+	WrongOwner        Rule = "wrong-owner"        // a node or a job is attributed to the wrong person
 	Refused           Rule = "refused"            // a command was refused for no good reason
 	NotRefused        Rule = "not-refused"        // options that conflict were accepted
 	Unexplained       Rule = "unexplained"        // a refusal or a wait has no reason

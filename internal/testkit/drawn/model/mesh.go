@@ -24,6 +24,7 @@ type Node struct {
 	story.Op
 	IsMember bool
 	Project  *Project
+	Person   string // its owner, or ""
 }
 
 // Name returns the node's name in the story.
@@ -39,6 +40,17 @@ func (n *Node) Slots() int {
 
 // IsNear reports whether two nodes are in one region.
 func (n *Node) IsNear(other *Node) bool { return n.Has(story.Far) == other.Has(story.Far) }
+
+// HasOwnerOf reports whether a node is another, or belongs to the same person.
+func (n *Node) HasOwnerOf(other *Node) bool {
+	return n == other || n.Person != "" && n.Person == other.Person
+}
+
+// MayAccept reports whether a node's acceptance suffices for a person. All but guests are admins.
+func (m *Mesh) MayAccept(n *Node, person string) bool {
+	hasMachine := slices.ContainsFunc(m.Nodes, func(other *Node) bool { return other.Person == person })
+	return n.Person == person || !hasMachine && !n.Has(story.Guest)
+}
 
 // isServer reports whether the mesh can rely on the node for copies.
 func (n *Node) isServer() bool {

@@ -36,6 +36,7 @@ func (p *player) finish() {
 		}
 	}
 
+	registrar{p}.checkOwners()
 	p.checkEntries()
 	p.checkSecrets()
 	if p.simulation != nil {

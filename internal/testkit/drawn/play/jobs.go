@@ -190,7 +190,9 @@ func (p *player) wasAnyBroken(j *model.Job) bool {
 }
 
 // hasRight reports whether a user may cancel or remove a job. All but guests are admins.
-func hasRight(user *model.Node, j *model.Job) bool { return user == j.Owner || !user.Has(story.Guest) }
+func hasRight(user *model.Node, j *model.Job) bool {
+	return user.HasOwnerOf(j.Owner) || !user.Has(story.Guest)
+}
 
 // cancel reports whether the job was still open.
 func (p *player) cancel(user *model.Node, j *model.Job) bool {

@@ -123,6 +123,8 @@ func (p *player) work(user *model.Node, op story.Op) bool {
 		return p.restoreFile(user, op)
 	case story.Backup:
 		return p.backUp(user, op)
+	case story.Own:
+		return registrar{p}.own(user, op)
 	case story.Collect:
 		p.run(user, "gc")
 		p.meet(op.Words())
@@ -130,7 +132,7 @@ func (p *player) work(user *model.Node, op story.Op) bool {
 	case story.Crowd:
 		return p.crowd(user, op)
 	case story.Again, story.Update:
-		return p.submitAgain(op)
+		return p.submitAgain(user, op)
 	case story.Retry:
 		return p.retry(op)
 	case story.Fetch, story.Watch, story.Cancel, story.Discard:

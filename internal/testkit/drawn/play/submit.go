@@ -41,14 +41,15 @@ func (p *player) crowd(user *model.Node, op story.Op) bool {
 	return true
 }
 
-// submitAgain submits a job's script as it is now, or the next version of a service.
-func (p *player) submitAgain(op story.Op) bool {
+// submitAgain submits a job's script as it is now, or the next version of a service. That may come from another
+// machine of its owner.
+func (p *player) submitAgain(user *model.Node, op story.Op) bool {
 	earlier := p.mesh.Job(op.Value(story.Of))
-	if earlier == nil || (op.Verb == story.Update) != (earlier.Kind() == story.Service) {
+	if earlier == nil || (op.Verb == story.Update) != (earlier.Kind() == story.Service) || !user.HasOwnerOf(earlier.Owner) {
 		return false
 	}
 
-	j := model.Job{Op: earlier.Op, Owner: earlier.Owner, Follows: earlier}
+	j := model.Job{Op: earlier.Op, Owner: user, Follows: earlier}
 	j.Op = j.Op.Without(story.Again, story.Update, story.Retry, story.Fixed, story.Replace, story.Resume).With(op.Verb, "")
 	j.Op.Target = op.Target
 	project := p.project(j.Owner)

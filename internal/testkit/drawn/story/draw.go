@@ -70,6 +70,8 @@ var topics = [][]Word{
 		[]Word{Guest, Laptop, Far, Lite, Service, Call, Durable, Nested, ProjectAll, On, Watch, Stop, Kill, Cut, Join, Drain},
 		stepWords(program.Print, program.Sleep),
 	),
+	// Which member may change a job?
+	slices.Concat([]Word{Guest, Own, Service, Update, Schedule, Cancel, Discard, Kill, Join}, stepWords(program.Sleep)),
 }
 
 const topicShare = 0.9
@@ -87,6 +89,7 @@ type generator struct {
 	members []string
 	late    []string // the nodes that have yet to join
 	down    []string // the nodes that have yet to recover
+	owned   []string // the nodes that have asked for a person
 	named   int      // the number of job names so far
 	jobs    []Op     // a sequel has the verb, options and steps of its first job here
 }
@@ -98,6 +101,11 @@ func Draw(d Driver, seed uint64) Story {
 	g.enable(d.Features())
 	g.drawFiles()
 	g.drawNodes()
+	for range g.users {
+		if g.maybe(Own, 0.8) {
+			g.add(g.drawOwner())
+		}
+	}
 
 	for range pick(g, g.size.episodes) {
 		g.drawEpisode()
@@ -135,7 +143,7 @@ func (g *generator) drawFiles() {
 
 func (g *generator) drawNodes() {
 	count := pick(g, g.size.nodes)
-	if !slices.ContainsFunc(slices.Concat(faults, []Word{Guest, Far, Lite}), g.has) { // further nodes would only cost time
+	if !slices.ContainsFunc(slices.Concat(faults, []Word{Guest, Far, Lite, Own}), g.has) { // further nodes would only cost time
 		count = min(count, g.size.nodes[0]+1)
 	}
 	for i := range count {

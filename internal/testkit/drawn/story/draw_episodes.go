@@ -87,17 +87,33 @@ func (g *generator) drawAction(verb Word, job Op) {
 	case Export:
 		op = Op{Verb: verb, Target: "variable"}.With(By, job.Value(By))
 	case Watch, Cancel, Discard:
-		if g.chance(0.3) {
+		if g.chance(0.3) || g.maybe(Own, 0.5) {
 			op = op.With(By, pick(g, g.users))
 		}
 	case Put, Set:
 		op = Op{Verb: verb, Target: pick(g, []string{"a", "b"})}.With(By, pick(g, g.users))
 	case Trash, Restore:
 		op = g.drawRemoval(verb)
+	case Own:
+		op = g.drawOwner()
 	case Collect, Backup:
 		op.Target = pick(g, g.members)
 	}
 	g.add(op)
+}
+
+// drawOwner returns the request of a node for a person. Its acceptor usually has the right, but not always.
+func (g *generator) drawOwner() Op {
+	node := pick(g, g.users)
+	if at := slices.IndexFunc(g.users, func(user string) bool { return !slices.Contains(g.owned, user) }); at >= 0 {
+		node = g.users[at]
+	}
+	acceptor := "n0"
+	if len(g.owned) > 0 && g.chance(0.8) {
+		acceptor = g.owned[0]
+	}
+	g.owned = append(g.owned, node)
+	return Op{Verb: Own, Target: node}.With(Person, pick(g, []string{"ada", "ada", "ada", "ada", "bob"})).With(By, acceptor)
 }
 
 // drawRemoval returns a removal or a restore. It first adds what that usually needs: a write, and then a removal.

@@ -163,6 +163,9 @@ func (g *generator) drawSequel() bool {
 			op = g.drawRetryOptions(op)
 		case Update:
 			op.Steps = g.drawSteps(Service)
+			if g.maybe(Own, 0.5) {
+				op = op.With(By, pick(g, g.users))
+			}
 			if g.maybe(Word(program.Exit), 0.3) {
 				op.Steps = append(op.Steps, program.Step{Verb: program.Exit})
 			}

@@ -90,6 +90,7 @@ const (
 	Trash   Word = "trash"   // removes such a file
 	Restore Word = "restore" // brings it back
 	Set     Word = "set"     // writes a key
+	Own     Word = "own"     // the target node asks for a Person, and the user's node accepts it
 	Backup  Word = "backup"  // meshnode backup, on the target node
 	Collect Word = "collect" // meshnode gc, on the target node
 	Expire  Word = "expire"  // after the story, all is removed, and the target time passes
@@ -118,6 +119,8 @@ const (
 	By Word = "by" // =NODE, where the user works; default: the job's submitter, or the first node
 	Of Word = "of" // =JOB
 	To Word = "to" // =FILE
+
+	Person Word = "person" // =NAME
 )
 
 // Driver names a way to play stories.
@@ -135,7 +138,7 @@ var (
 	sequels      = []Word{Again, Retry, Update}
 	retryOptions = []Word{Fixed, Replace, Resume}
 	funcOptions  = []Word{Durable, Nested}
-	actions      = []Word{Edit, Delete, Rename, Export, Fetch, Watch, Cancel, Discard, Put, Trash, Restore, Set, Collect, Backup, Expire}
+	actions      = []Word{Edit, Delete, Rename, Export, Fetch, Watch, Cancel, Discard, Put, Trash, Restore, Set, Collect, Backup, Own, Expire}
 	faults       = []Word{Kill, Stop, Freeze, Cut, Suspend, Break, Pause, Restart, Join, Drain, Lose}
 
 	jobOptions = []Word{
@@ -221,7 +224,7 @@ func (d Driver) CanPlay(s Story) bool {
 func (w Word) IsFault() bool { return slices.Contains(faults, w) }
 
 func isKnown(w Word) bool {
-	others := []Word{Word(program.Pass), Node, Late, Await, Idle, Recover, By, Of, To}
+	others := []Word{Word(program.Pass), Node, Late, Await, Idle, Recover, By, Of, To, Person}
 	return slices.Contains(slices.Concat(InMesh.Features(), InProject.Features(), others), w)
 }
 

@@ -63,13 +63,13 @@ func (c *Control) demand(ctx context.Context, from peer.ID, q *service.Demand) (
 	if m == nil {
 		return &protocol.PlainAnswer{}, api.ErrUnknownJob
 	}
-	right := rights.Of(m, from)
+	right := rights.Of(c.Cluster, m, from)
 	if q.For.Defined() {
 		d, err := c.Delegations.Confirm(ctx, from, q.For)
 		if err != nil {
 			return &protocol.PlainAnswer{}, err
 		}
-		right = d.RightTo(m)
+		right = d.RightTo(c.Cluster, m)
 	}
 	if right == rights.None {
 		return &protocol.PlainAnswer{}, rights.NotShared(q.Job)

@@ -15,6 +15,7 @@ import (
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/core/net/mesh/load"
 	"github.com/meshnode/meshnode/internal/core/net/mesh/mark"
+	"github.com/meshnode/meshnode/internal/core/net/mesh/people"
 	"github.com/meshnode/meshnode/internal/core/net/mesh/region"
 	"github.com/meshnode/meshnode/internal/core/net/mesh/view"
 )
@@ -37,6 +38,7 @@ func (v *memberView) Ready() <-chan struct{}                                { re
 func (v *memberView) Away() []view.Member                                   { return nil }
 func (v *memberView) Roll() ([]peer.ID, bool)                               { return ids(v.Members()), true }
 func (v *memberView) Marks() *mark.Set                                      { return v.marks }
+func (v *memberView) People() *people.Directory                             { return &people.Directory{} }
 func (v *memberView) LegacyMembers() map[peer.ID]time.Time                  { return nil }
 func (v *memberView) RoundTrip(peer.ID) time.Duration                       { return 0 }
 func (v *memberView) Draining(id peer.ID) bool                              { return v.lookup(id).Draining }

@@ -22,7 +22,7 @@ func (r *Roster) List() []api.Admission {
 		if !now.Before(e.until) || e.out != nil && r.removed.out[p] == nil {
 			continue
 		}
-		a := api.Admission{ID: p, Roles: slices.Clone(e.roles), Until: e.until.UTC()}
+		a := api.Admission{ID: p, Roles: slices.Clone(e.roles), Until: e.until.UTC(), Ephemeral: !e.ephemeralSince.IsZero()}
 		if last := e.own[len(e.own)-1]; last.Key != "" {
 			a.InvitedBy = last.By
 		}

@@ -37,20 +37,12 @@ func (r Revocations) Sums() [][]byte {
 }
 
 // MissingFrom implements setsync.Set.
-func (r Revocations) MissingFrom(have [][]byte) (out []protocol.Signed) {
+func (r Revocations) MissingFrom(have [][]byte) []protocol.Signed {
 	known := map[string]bool{}
 	for _, sum := range have {
 		known[string(sum)] = true
 	}
-	room := setsync.MaxRecordBytes
-	for _, s := range r.Roster.recordsExcept(known) {
-		room -= len(s.Body) + len(s.Sig) + 32
-		if room < 0 || len(out) == setsync.MaxPage {
-			break
-		}
-		out = append(out, s)
-	}
-	return out
+	return setsync.Page(r.Roster.recordsExcept(known))
 }
 
 // Add implements setsync.Set.

@@ -60,7 +60,20 @@ type entry struct {
 	roles []string
 	out   *revocation // nil unless the member is revoked
 	self  bool
+	// ephemeralSince is when an ephemeral member has joined. It is zero for all others.
+	ephemeralSince time.Time
 }
+
+func newEntry(chain *protocol.Chain, encoded []byte, roles []string, l lineage) *entry {
+	e := &entry{lineage: l, chain: encoded, roles: roles}
+	if len(roles) == 1 && chain.HasTerms(protocol.Terms{Ephemeral: true}) {
+		e.ephemeralSince = chain.Since()
+	}
+	return e
+}
+
+// isLasting reports whether the entry is that of a member which is expected to stay.
+func (e *entry) isLasting() bool { return e.out == nil && e.ephemeralSince.IsZero() }
 
 func (e *entry) validAt(at time.Time) bool { return e.self || at.Before(e.until) }
 
@@ -108,7 +121,7 @@ func (r *Roster) open(p peer.ID, encoded []byte, offered *ancestor, now time.Tim
 	if err != nil {
 		return nil, err
 	}
-	return &entry{lineage: l, chain: encoded, roles: roles}, nil
+	return newEntry(chain, encoded, roles, l), nil
 }
 
 // add stores a verified entry. It stores that of a member that was removed by name too, but fails. The caller holds mu.
@@ -165,7 +178,8 @@ func (r *Roster) AdmitSelf(id *Identity, now time.Time) error {
 
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.self = &entry{lineage: own, chain: id.Chain.Encode(), roles: roles, self: true}
+	r.self = newEntry(id.Chain, id.Chain.Encode(), roles, own)
+	r.self.self = true
 	r.selfID = id.ID
 	r.selfAnchor = anchor.Sum
 	return r.add(id.ID, r.self)
@@ -233,9 +247,10 @@ func (r *Roster) Sample(n int) []RosterEntry {
 	return out[:min(n, len(out))]
 }
 
-// Welcome returns the entries for a node that joins: at most MaxSample, and current members before removed ones.
+// Welcome returns the entries for a node that joins: at most MaxSample, and lasting members before ephemeral
+// and removed ones.
 func (r *Roster) Welcome() []RosterEntry {
-	out := append(r.Current(), r.entriesIf(func(e *entry) bool { return e.out != nil })...)
+	out := append(r.entriesIf((*entry).isLasting), r.entriesIf(func(e *entry) bool { return !e.isLasting() })...)
 	return out[:min(MaxSample, len(out))]
 }
 

@@ -33,6 +33,7 @@ const (
 	RosterFile   = "members"     // the chains of all known members, which also show the spent tokens
 	RemovedFile  = "removed"     // revocations
 	MarksFile    = "marks"       // what members have stated about themselves
+	PeopleFile   = "people"      // which person owns which node
 	InvitesFile  = "invites"     // tokens issued by this node
 	BookFile     = "peers"       // the address book
 	GivenFile    = "given"       // the addresses of members that the user gave
@@ -64,7 +65,7 @@ func (h Dir) Read(name string) ([]byte, error) {
 	if err != nil {
 		return nil, h.unreadable(name, err)
 	}
-	recoverable := []string{RosterFile, RemovedFile, MarksFile, InvitesFile, BookFile, GivenFile, PortFile}
+	recoverable := []string{RosterFile, RemovedFile, MarksFile, PeopleFile, InvitesFile, BookFile, GivenFile, PortFile}
 	if len(bytes.Trim(b, "\x00")) == 0 && slices.Contains(recoverable, name) {
 		return nil, nil
 	}

@@ -46,6 +46,8 @@ func (h Dir) Damaged(name string, err error, format string, args ...any) *FileEr
 		e.Stops, e.Hint = true, "remove it: the node will fetch the list of removed members from the others"
 	case MarksFile:
 		e.Hint = "remove it; the node starts anyway, and learns from the others which members are portable"
+	case PeopleFile:
+		e.Hint = "remove it; the node starts anyway, and learns from the others which person owns which node"
 	case InvitesFile:
 		e.Hint = "remove it: this node's tokens can then no longer be listed or revoked, but they still expire"
 	case RegionFile:

@@ -19,7 +19,7 @@ import (
 const LastSeenSaveInterval = 10 * time.Minute
 
 // LastSeen records each member's name and when it was last seen, across restarts. It is for
-// display, and otherwise affects only the order of the first dials.
+// display, for the order of the first dials, and for the departure of ephemeral members.
 type LastSeen struct {
 	mu    sync.Mutex
 	known map[peer.ID]sighting
@@ -126,4 +126,21 @@ func (m *LastSeen) Observe(members []view.Member, now time.Time) {
 		}
 	}
 	m.update(seen)
+}
+
+// Of returns when a member was last seen, or the zero time.
+func (m *LastSeen) Of(p peer.ID) time.Time {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if t, known := m.known[p]; known {
+		return time.Unix(t.Seen, 0)
+	}
+	return time.Time{}
+}
+
+// NameOf returns the name with which a member was last seen, or "".
+func (m *LastSeen) NameOf(p peer.ID) string {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.known[p].Name
 }

@@ -23,6 +23,19 @@ const (
 	MaxRecordBytes = protocol.MaxMessage - MaxPage*(sha256.Size+2) - 1<<10
 )
 
+// Page returns as many of the first records as fit in one message.
+func Page(records []protocol.Signed) []protocol.Signed {
+	const overhead = 32 // of a record's encoding
+	room := MaxRecordBytes
+	for i, r := range records {
+		room -= len(r.Body) + len(r.Sig) + overhead
+		if room < 0 || i == MaxPage {
+			return records[:i]
+		}
+	}
+	return records
+}
+
 // message lists the records that the sender has, and carries those that the receiver lacks.
 type message struct {
 	_       struct{} `cbor:",toarray"`
