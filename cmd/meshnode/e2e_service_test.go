@@ -241,7 +241,7 @@ func TestAdminTakesOverFromRemovedMember(t *testing.T) {
 	ada.expect(s.dir, 0, "", "submit", "--name", "web", "--wait", "--", "true") // it must not hide the service
 	_, address, _ := worker.forward("ada/web", "0:8123")
 	s.wantVersion(address, "one")
-	admin.expect(s.dir, 1, "once the submitter is removed", update("two")...)
+	admin.expect(s.dir, 1, "once its submitter is removed", update("two")...)
 
 	ada.interrupt()
 	advice := admin.must("member", "remove", "ada")

@@ -22,7 +22,7 @@ func TestJobNames(t *testing.T) {
 	}
 	write(t, filepath.Join(dir, "job.sh"), "#!/bin/sh\n#SBATCH --dependency=afterok:prep\ntrue\n")
 
-	const several, notOwn = "name one as MEMBER/NAME: b/prep or a/prep", "this node has submitted no job"
+	const several, notOwn = "name one as MEMBER/NAME: b/prep or a/prep", "you have no job named"
 	for command, refusal := range map[string]string{
 		"job status prep": "", "job wait prep": "", "job logs prep": "", "job result prep": "",
 		"job runs prep": "", "job counters prep": "", "job explain prep": "",
