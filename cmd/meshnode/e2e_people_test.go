@@ -67,6 +67,7 @@ func TestUsageIncludesARestart(t *testing.T) {
 	m := newMachine(t)
 	a := m.start("a", "--allow-exec", "--slots", "2")
 	mentions(t, a.must("member", "owner", "ada"), "belongs to ada")
+	a.fails(1, "--leave", "member", "owner", "adaa")
 	a.must("submit", "--name", "script", "--cpus", "2", "--", ": >ready; sleep 20")
 	a.awaitReady("script")
 	a.must("restart")

@@ -57,7 +57,7 @@ meshnode invite --roles work,store --for 1h`,
 			}
 			token, err := x.node.Invite(x.ctx, o)
 			if err == nil && o.Person != "" {
-				notePersonsMachines(x, o.Person)
+				notePersonsToken(x, o)
 			}
 			if err != nil || x.json {
 				return x.printJSON(map[string]string{"token": token}, err)
@@ -102,9 +102,12 @@ func checkTerms(x *invocation, o node.InviteOptions) error {
 	return protocol.Terms{Person: o.Person, Ephemeral: o.Ephemeral}.Check(o.Roles, o.Nodes)
 }
 
-// notePersonsMachines says so if a token of this node does not suffice for a person, or if the person would take the name
-// of a node.
-func notePersonsMachines(x *invocation, person string) {
+// notePersonsToken says what may be unexpected about a token for a person.
+func notePersonsToken(x *invocation, o node.InviteOptions) {
+	person := o.Person
+	if len(o.Roles) == 0 {
+		fmt.Fprintln(x.stderr, "meshnode: the token grants all roles, including admin; for a laptop, --roles submit is enough")
+	}
 	self, _ := x.node.Status(x.ctx) // only advice depends on these
 	peers, _, _ := x.node.AllPeers(x.ctx)
 	if self.Person != person && len(machinesOf(x, person)) > 0 {

@@ -122,7 +122,7 @@ meshnode member remove laptop --compromised --with-invited`,
 			if err != nil || x.json {
 				err = x.printJSON(got, known.ReplaceInError(err))
 			} else {
-				err = x.printf("%s", removedText(known.Of(id), got, known)+orphanedText(got, x.Command())+takeoverText(x, got.Jobs))
+				err = x.printf("%s", removedText(known.Of(id), got, known)+remainingJobsText(x, id, got))
 			}
 			running := got.JobsError != "" || slices.ContainsFunc(got.Jobs, func(j api.OrphanedJob) bool { return !j.Canceled })
 			if err == nil && o.Compromised && running {
@@ -158,6 +158,26 @@ func removedText(who string, got node.Removed, known render.Names) string {
 		text += "it accepted " + known.List(got.Accepted) + ", which keep their owners; remove any that you do not recognize, with --compromised\n"
 	}
 	return text
+}
+
+// remainingJobsText says what has become of a removed member's jobs, and how to control them.
+func remainingJobsText(x *invocation, id peer.ID, got node.Removed) string {
+	members, _ := route.Members.Call(x.ctx, x.node, route.None{}) // only advice depends on it
+	at := slices.IndexFunc(members, func(m node.Admission) bool { return m.ID == id && m.Person != "" })
+	if at < 0 || len(got.Jobs) == 0 || got.JobsError != "" {
+		return orphanedText(got, x.Command()) + takeoverText(x, got.Jobs)
+	}
+
+	var text string
+	for _, j := range got.Jobs {
+		text += fmt.Sprintf("its job %q goes on (%s)\n", j.Name, j.Job)
+	}
+	person := members[at].Person
+	text += fmt.Sprintf("the other machines of %s control its jobs", person)
+	if len(machinesOf(x, person)) == 0 {
+		text += fmt.Sprintf("; to add one, run: %s invite --person %s --roles submit", x.Command(), person)
+	}
+	return text + "\n"
 }
 
 // orphanedText says what has become of a removed member's jobs.

@@ -1,9 +1,12 @@
 package main
 
 import (
+	"fmt"
+
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/spf13/cobra"
 
+	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/internal/server/localapi/route"
 	"github.com/meshnode/meshnode/node"
@@ -11,7 +14,8 @@ import (
 )
 
 func newMemberOwner(a *app) *cobra.Command {
-	return a.define(command{
+	var leave bool
+	cmd := a.define(command{
 		use:   "owner NAME",
 		short: "Ask that this node belong to a person",
 		details: `One of that person's machines must then agree, with meshnode member accept. If the person has
@@ -26,6 +30,15 @@ meshnode member accept desktop`,
 		json:  true,
 		check: func(x *invocation) error { return protocol.CheckPerson(x.args[0]) },
 		onNode: func(x *invocation) error {
+			self, err := x.node.Status(x.ctx)
+			if err != nil {
+				return err
+			}
+			if self.Person != "" && self.Person != x.args[0] && !leave {
+				return clierr.WithHint(fmt.Errorf("this node belongs to %s, and that person would lose it and its jobs at once", self.Person),
+					"to give it to "+x.args[0]+" anyway, add --leave")
+			}
+
 			got, err := route.AskOwner.Call(x.ctx, x.node, route.Person{Person: x.args[0]})
 			if err != nil || x.json {
 				return x.printJSON(got, x.names().ReplaceInError(err))
@@ -33,14 +46,12 @@ meshnode member accept desktop`,
 			if got.Person != "" {
 				return x.printf("this node belongs to %s; the machines of %[1]s are %s\n", got.Person, x.names().List(machinesOf(x, got.Person)))
 			}
-			self, err := x.node.Status(x.ctx)
-			if err != nil {
-				return err
-			}
 			return x.printf("this node has asked to belong to %s; on %s, run: meshnode member accept %s\n",
 				got.AsksFor, acceptorText(x, got.AsksFor), render.ShortID(self.ID))
 		},
 	})
+	cmd.Flags().BoolVar(&leave, "leave", false, "end this node's present ownership, even before the new one is accepted")
+	return cmd
 }
 
 // machinesOf returns the current machines of a person. Only advice depends on it, so it returns nil on failure.

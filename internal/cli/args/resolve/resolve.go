@@ -82,11 +82,14 @@ func Member(text string, all []api.Admission, known render.Names) (peer.ID, erro
 	if id, err := peer.Decode(text); err == nil && id.String() == text { // all lacks the ephemeral members that have departed
 		return id, nil
 	}
-	var found []peer.ID
+	var found, removed []peer.ID
 	for _, m := range all {
 		name := known[m.ID]
 		if m.Removed != nil {
 			name = "" // another member may use the name now
+		}
+		if m.Removed != nil && m.Removed.Name == text {
+			removed = append(removed, m.ID)
 		}
 		if render.MeansNode(text, m.ID, name) {
 			found = append(found, m.ID)
@@ -94,6 +97,10 @@ func Member(text string, all []api.Admission, known render.Names) (peer.ID, erro
 	}
 	switch len(found) {
 	case 0:
+		if len(removed) > 0 {
+			return "", fmt.Errorf("no member has the name or ID %q; to name the one that was removed, use its ID: %s",
+				text, strings.Join(render.Map(removed, render.ShortID), " or "))
+		}
 		return "", fmt.Errorf("no member has the name or ID %q", text)
 	case 1:
 		return found[0], nil

@@ -102,10 +102,10 @@ func nodeHint(home config.Home, err error) string {
 	case errors.Is(err, api.ErrUnknownJob):
 		return "list the jobs with: " + home.Command() + " job ls"
 	case errors.Is(err, protocol.ErrNotAdmin):
-		return "run meshnode invite on a node with the admin role; " +
+		return "run this command on a node with the admin role; " +
 			"a node has the roles of the token that it joined with (meshnode invite --roles submit,work,store,admin)"
 	case errors.Is(err, api.ErrNotSubmitter):
-		return "run this command on the node that submitted the job, or on one with the admin role"
+		return "run this command on a node of the job's owner, or on one with the admin role"
 	case MissingRole(err) != "":
 		return MissingRole(err)
 	case errors.Is(err, api.ErrNotFinished):

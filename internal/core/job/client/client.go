@@ -123,7 +123,7 @@ func (c *Client) end(ctx context.Context, f protocol.Fact) error {
 		accepted = accepted || a.Known
 	}
 	if !accepted {
-		return fmt.Errorf("no steward accepted the cancellation: %w", last)
+		return fmt.Errorf("no coordinator accepted the cancellation: %w", last)
 	}
 	return nil
 }

@@ -45,6 +45,8 @@ type Amount struct {
 type page struct {
 	Hours [24][]Amount `cbor:"1,keyasint"`
 	Until time.Time    `cbor:"2,keyasint"` // the end of the last use
+	// IsPartial means that the page has replaced a damaged one.
+	IsPartial bool `cbor:"3,keyasint,omitempty"`
 }
 
 // add adds an amount to the one of the same submitter in a list.
@@ -143,7 +145,7 @@ func (m *Meter) read(start time.Time) (*page, error) {
 		err = protocol.Decode(b, &p)
 	}
 	if err != nil {
-		return &page{}, fmt.Errorf("reading %s: %w", m.path(start), err)
+		return &page{IsPartial: true}, fmt.Errorf("reading %s: %w", m.path(start), err)
 	}
 	return &p, nil
 }
@@ -165,10 +167,16 @@ func (m *Meter) Since(start time.Time) (amounts []Amount, damaged []time.Time) {
 	m.saving.Lock() // no page leaves the memory meanwhile
 	defer m.saving.Unlock()
 	sums, counted := map[peer.ID]Amount{}, map[int64]bool{}
+	count := func(d time.Time, p *page) {
+		p.addTo(sums, start.Sub(d))
+		counted[d.Unix()] = true
+		if p.IsPartial && d.Add(day).After(start) {
+			damaged = append(damaged, d)
+		}
+	}
 	m.mu.Lock()
 	for d, p := range m.pages {
-		p.addTo(sums, start.Sub(time.Unix(d, 0)))
-		counted[d] = true
+		count(time.Unix(d, 0), p)
 	}
 	m.mu.Unlock()
 
@@ -176,11 +184,8 @@ func (m *Meter) Since(start time.Time) (amounts []Amount, damaged []time.Time) {
 		if counted[d.Unix()] || !d.Add(day).After(start) {
 			continue
 		}
-		p, err := m.read(d)
-		if err != nil {
-			damaged = append(damaged, d)
-		}
-		p.addTo(sums, start.Sub(d))
+		p, _ := m.read(d) // it is partial then
+		count(d, p)
 	}
 	return slices.Collect(maps.Values(sums)), damaged
 }

@@ -81,4 +81,10 @@ func TestFailuresAreNotSilent(t *testing.T) {
 	if _, damaged := open(dir).Since(midnight); len(damaged) != 1 {
 		t.Error("a damaged day counts as an idle one")
 	}
+	m = open(dir)
+	m.Add(ada, 1, 0, midnight, midnight.Add(time.Hour))
+	save(t, m)
+	if _, damaged := open(dir).Since(midnight); len(damaged) != 1 {
+		t.Error("new work hides the damage")
+	}
 }

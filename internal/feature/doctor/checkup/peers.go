@@ -12,6 +12,7 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/core/net/mesh"
+	"github.com/meshnode/meshnode/internal/core/net/mesh/auth"
 	"github.com/meshnode/meshnode/internal/core/net/mesh/dial"
 	"github.com/meshnode/meshnode/internal/core/net/mesh/region"
 	"github.com/meshnode/meshnode/internal/core/net/mesh/view"
@@ -175,6 +176,11 @@ const rejectionWindow = time.Hour
 func admission(h mesh.Health, now time.Time) (out []Finding) {
 	for _, s := range h.Strays {
 		if now.Sub(s.At) > rejectionWindow {
+			continue
+		}
+		if removal := new(auth.RemovedError); errors.As(s.Err, &removal) && removal.Subject == s.ID {
+			out = append(out, problem("admission", Warn, fmt.Sprintf("a removed member was denied admission %s ago: %s",
+				formatDuration(now.Sub(s.At)), memberLabel("", s.ID)), "it stays out; meshnode member ls shows its removal"))
 			continue
 		}
 		hint := "to admit it, create a new token with: meshnode invite"

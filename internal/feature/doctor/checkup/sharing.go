@@ -42,5 +42,5 @@ func owner(o api.Ownership, self peer.ID) []Finding {
 				"only if all of them are, ask again on all but one: meshnode member owner %[1]s", o.AsksFor))}
 	}
 	return []Finding{problem(check, Warn, fmt.Sprintf("this node has asked to belong to %s, and has not been accepted", o.AsksFor),
-		fmt.Sprintf("on a machine of %s, or on an admin if all of those were removed, run: meshnode member accept %s", o.AsksFor, self))}
+		fmt.Sprintf(`run the command "member accept %[2]s" on a machine of %[1]s, or on an admin if %[1]s has no machine`, o.AsksFor, self))}
 }

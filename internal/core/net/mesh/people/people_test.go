@@ -191,7 +191,7 @@ func TestConflictIsResolvedByAskingAgain(t *testing.T) {
 	a, b := w.join("a", "", protocol.AllRoles()...), w.join("b", "", protocol.AllRoles()...)
 	w.must(a.Ask("ada")) // in a partition
 	w.must(b.Ask("ada"))
-	w.sync()
+	c := w.redeem("c", w.token(b, "ada"))
 	w.want("ada", "")
 
 	w.must(b.Ask("ada"))
@@ -200,6 +200,11 @@ func TestConflictIsResolvedByAskingAgain(t *testing.T) {
 	w.must(a.Accept(b.ID))
 	w.sync()
 	w.want("ada", "a b")
+	w.must(c.Ask("ada"))
+	w.sync()
+	w.must(b.Accept(c.ID))
+	w.sync()
+	w.want("ada", "a b c")
 }
 
 func TestNodeChangesItsOwner(t *testing.T) {

@@ -21,6 +21,9 @@ func (s *Set) Ask(person string) error {
 	if err := protocol.CheckPerson(person); err != nil {
 		return cause.Reword(api.ErrInput, err.Error())
 	}
+	if s.cfg.Self.Chain.HasTerms(protocol.Terms{Ephemeral: true}) {
+		return cause.Reword(api.ErrInput, "an ephemeral node cannot belong to "+person)
+	}
 	return s.act(func(self *node) error {
 		if self.person == person {
 			return nil
@@ -43,7 +46,8 @@ func (s *Set) request(self *node, person string) error {
 	if self.isWaiting() && self.claim.Person == person {
 		return nil
 	}
-	if others := s.Directory().dependents(self.id); len(others) > 0 {
+	others := s.Directory().dependents(self.id)
+	if self.person != "" && len(others) > 0 { // in a conflict, they have nothing to lose
 		return cause.Reword(api.ErrInput, fmt.Sprintf("other machines of %s depend on this node's acceptance, even if they were removed (%s); "+
 			"to give it another owner, remove it from the mesh, and join again in a new directory", self.claim.Person, list(others)))
 	}
@@ -62,7 +66,7 @@ func (s *Set) Accept(id peer.ID) error {
 		case n.person != "":
 			return cause.Reword(api.ErrInput, fmt.Sprintf("node %s already belongs to %s", id, n.person))
 		case !n.isWaiting():
-			return cause.Reword(api.ErrInput, fmt.Sprintf("node %s does not ask for an owner; "+
+			return cause.Reword(api.ErrInput, fmt.Sprintf("node %s does not wait to be accepted; "+
 				"first run there: meshnode member owner NAME", id))
 		}
 		if err := d.CheckAcceptor(self.id, s.cfg.Roster.Roles(self.id), d.node(id).claim.Person); err != nil {
