@@ -33,7 +33,7 @@ func CheckPerson(name string) error {
 type Terms struct {
 	// Ephemeral marks a machine that may vanish permanently without being removed. It has only the role work.
 	Ephemeral bool
-	// Person is the person to whom the invited node asks to belong.
+	// Person is the owner that the invited node asks for.
 	Person string
 }
 

@@ -43,7 +43,8 @@ func (p registrar) own(acceptor *model.Node, op story.Op) bool {
 	n, person := p.mesh.Node(op.Target), op.Value(story.Person)
 	isCalm := p.mesh.IsCalm(time.Now(), time.Now())
 	var self member
-	if n == nil || n.Person != "" || !isCalm || !p.mesh.Answers(n) || !p.read(n, &self, "status") {
+	canAsk := n != nil && n.Person == "" && p.mesh.Answers(n)
+	if !canAsk || !isCalm || !p.read(n, &self, "status") {
 		return false
 	}
 	p.meet(op.Words())
