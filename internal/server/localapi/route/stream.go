@@ -133,9 +133,7 @@ func (s Watch[Q, P, A]) Handle(mux *http.ServeMux, f func(context.Context, Q, fu
 		if !s.Route.accept(w, r, &q) {
 			return
 		}
-		serveWatch(w, r, &q, func(report func(any)) (any, error) {
-			return f(r.Context(), q, func(p P) { report(p) })
-		})
+		serveReports(w, r, &q, func(report func(P)) (any, error) { return f(r.Context(), q, report) })
 	})
 }
 
@@ -152,6 +150,13 @@ func (s Watch[Q, P, A]) Call(ctx context.Context, conn Conn, q Q, report func(P)
 		return nil
 	})
 	return a, err
+}
+
+// serveReports is serveWatch for reports of one type, which .ci/compat compares with that of the release.
+func serveReports[P any](w http.ResponseWriter, r *http.Request, q any, work func(report func(P)) (any, error)) {
+	serveWatch(w, r, q, func(report func(any)) (any, error) {
+		return work(func(p P) { report(p) })
+	})
 }
 
 // serveWatch responds to the request q with the latest reports of work, and then with its result.
@@ -214,7 +219,7 @@ func (t Transfer[Q, A]) Call(ctx context.Context, conn Conn, q Q, report api.Pro
 //
 //go:noinline
 func serveTransfer(w http.ResponseWriter, r *http.Request, q any, work func(api.Progress) (any, error)) {
-	serveWatch(w, r, q, func(report func(any)) (any, error) {
+	serveReports(w, r, q, func(report func(progress)) (any, error) {
 		return work(func(done, total int64) { report(progress{done, total}) })
 	})
 }
