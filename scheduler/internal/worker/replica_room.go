@@ -29,7 +29,7 @@ func (w *Worker) keepRoom(now time.Time, x *workItem, service protocol.CID) {
 	d := w.sizer.demandOfTask(x)
 	w.exits++
 	w.reserved[reservation{id: w.exits}] = room{
-		service: service, submitter: x.turn.Submitter, cores: d.cores, tasks: 1, each: d, until: now.Add(KeepRoomFor),
+		service: service, owner: ownerOf(&x.turn), cores: d.cores, tasks: 1, each: d, until: now.Add(KeepRoomFor),
 	}
 }
 

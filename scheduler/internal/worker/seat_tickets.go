@@ -153,7 +153,7 @@ func (s *seating) offered(now time.Time, from peer.ID, o *protocol.Offer, d dema
 	}
 	bid.Tasks = 1
 	s.w.reserved[reservation{from, o.Seat.Attempt}] = room{
-		submitter: o.Turn.Submitter, cores: d.cores, tasks: 1, each: d, limit: o.Turn.Limit,
+		owner: ownerOf(&o.Turn), cores: d.cores, tasks: 1, each: d, limit: o.Turn.Limit,
 		until: now.Add(seatReservationTTL), seat: jobTask{o.Job, o.Seat.Task},
 	}
 }

@@ -51,7 +51,7 @@ func (h *holding) worth(slots int) float64 {
 	return max(float64(h.cores), h.pool.DominantShare()*float64(slots))
 }
 
-// holdings returns what the running tasks and pool workers of each owner take.
+// holdings returns what the running tasks and pool workers of each owner take, and the slots of its open bids.
 func (w *Worker) holdings() map[owner]*holding {
 	all := map[owner]*holding{}
 	add := func(o owner, cores int, g alloc.Grant) {
@@ -68,7 +68,36 @@ func (w *Worker) holdings() map[owner]*holding {
 	for _, l := range w.leases {
 		add(l.by.owner(), 0, l.grant)
 	}
+	for _, r := range w.reserved {
+		add(r.owner, r.cores, alloc.Grant{})
+	}
 	return all
+}
+
+// fairCount returns how many tasks a ticket may take before its owner has passed that of a later ticket, which could
+// start instead. Without this limit, slots that become free together would all go to one owner.
+func (f *forecast) fairCount(t *ticket, later []*ticket) int {
+	g, fits := f.find(t)
+	isQueuedFairly := t.mayQueue() && t.capacity > f.w.slots // see fairQueue
+	if !fits || isQueuedFairly {
+		return math.MaxInt
+	}
+
+	l := &f.w.waitlist
+	for _, x := range later {
+		if x.owner.givesWay != t.owner.givesWay || l.level(x) != l.level(t) {
+			break
+		}
+		if x.owner == t.owner || f.passesOver(x) {
+			continue
+		}
+		if _, couldStart := f.find(x); couldStart {
+			one := holding{cores: t.cores, pool: f.pool.Empty()}
+			one.pool.Claim(g)
+			return 1 + int(max(0, x.share.taken-t.share.taken)/one.worth(f.w.slots))
+		}
+	}
+	return math.MaxInt
 }
 
 // charge adds a task that has ended to its owner's use.

@@ -73,3 +73,27 @@ func TestSubmittersShareTheScarcestResource(t *testing.T) {
 		}
 	}
 }
+
+func TestSlotsThatBecomeFreeTogetherAreShared(t *testing.T) {
+	c := &crowd{
+		T: t, w: NewWorker(8, gib, rand.New(rand.NewPCG(1, 1))), now: noon,
+		needs: map[peer.ID]protocol.Needs{}, starts: map[peer.ID]int{},
+	}
+	c.offer("early")
+	c.offer("late")
+	for round := range 5 {
+		c.now = c.now.Add(time.Second)
+		ended := c.running
+		c.running = nil
+		clear(c.starts)
+		var wakeUps []effect.Effect
+		for _, x := range ended {
+			wakeUps = append(wakeUps, c.w.Ended(c.now, x.Job, x.Task, time.Second)...)
+			c.w.Told(x.Job, x.Task)
+		}
+		c.perform(wakeUps)
+		if c.starts["early"] != 4 || c.starts["late"] != 4 {
+			t.Errorf("round %d starts %v", round, c.starts)
+		}
+	}
+}

@@ -72,7 +72,7 @@ func (w *Worker) admit(now time.Time, from peer.ID, o *protocol.Offer, d demand,
 	}
 
 	f, at := w.forecastBefore(now, t)
-	want := o.Tasks
+	want := min(o.Tasks, f.fairCount(t, l.tickets[at:]))
 	isRival := func(x *ticket) bool { return x != t && !x.owner.givesWay }
 	if !script && t.large && slices.ContainsFunc(l.tickets[at:], isRival) { // jobs take turns
 		want = 1
@@ -136,12 +136,15 @@ func (w *Worker) forecastBefore(now time.Time, t *ticket) (*forecast, int) {
 // serveAll serves some tickets, other than those that are passed over.
 func (f *forecast) serveAll(tickets []*ticket) {
 	for i := 0; i < len(tickets) && !f.settled(); i++ {
-		t := tickets[i]
-		isPassedOver := f.w.waitlist.silent[t.coordinator] || f.w.suspects.holdBack(f.now, t) || f.w.parents.holdBack(t)
-		if !isPassedOver {
+		if t := tickets[i]; !f.passesOver(t) {
 			f.serve(t)
 		}
 	}
+}
+
+// passesOver reports whether a ticket is not served now, even if there is room for it.
+func (f *forecast) passesOver(t *ticket) bool {
+	return f.w.waitlist.silent[t.coordinator] || f.w.suspects.holdBack(f.now, t) || f.w.parents.holdBack(t)
 }
 
 // ticketFor returns the ticket of an offer, and whether it is on the waitlist already. A ticket for other tasks of the

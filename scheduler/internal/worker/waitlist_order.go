@@ -91,16 +91,18 @@ func newWaitlist() waitlist {
 // ordinary returns the tickets that precede those of preemptible scripts.
 func (l *waitlist) ordinary() []*ticket { return l.tickets[:len(l.tickets)-l.preemptible] }
 
-func (l *waitlist) compare(a, b *ticket) int {
-	level := func(t *ticket) int {
-		if t.owner.scripts {
-			return t.priority
-		}
-		return l.top
+// level returns the priority with which a ticket competes.
+func (l *waitlist) level(t *ticket) int {
+	if t.owner.scripts {
+		return t.priority
 	}
+	return l.top
+}
+
+func (l *waitlist) compare(a, b *ticket) int {
 	return cmp.Or(
 		lists.TrueFirst(!a.owner.givesWay, !b.owner.givesWay),
-		cmp.Compare(level(b), level(a)), lists.TrueFirst(a == l.lead, b == l.lead), cmp.Compare(a.share.rank, b.share.rank), a.due.Compare(b.due),
+		cmp.Compare(l.level(b), l.level(a)), lists.TrueFirst(a == l.lead, b == l.lead), cmp.Compare(a.share.rank, b.share.rank), a.due.Compare(b.due),
 	)
 }
 

@@ -90,15 +90,15 @@ type reservation struct {
 }
 
 type room struct {
-	submitter peer.ID
-	cores     int // of all its tasks
-	tasks     int
-	each      demand
-	limit     time.Duration // of each task
-	until     time.Time
-	givesWay  bool         // it is for preemptible scripts
-	seat      jobTask      // if it is for a rank
-	service   protocol.CID // if it is kept for a replica
+	owner    owner
+	cores    int // of all its tasks
+	tasks    int
+	each     demand
+	limit    time.Duration // of each task
+	until    time.Time
+	givesWay bool         // it is for preemptible scripts
+	seat     jobTask      // if it is for a rank
+	service  protocol.CID // if it is kept for a replica
 }
 
 // reservations holds the room that a worker has promised in its open bids, or keeps for replicas. There are at most
@@ -192,7 +192,7 @@ func (w *Worker) Offered(now time.Time, from peer.ID, o *protocol.Offer, missing
 	}
 	if bid.Tasks > 0 {
 		w.reserved[reservation{from, o.Reservation}] = room{
-			submitter: o.Turn.Submitter, cores: bid.Tasks * d.cores, tasks: bid.Tasks, each: d, limit: o.Turn.Limit,
+			owner: ownerOf(&o.Turn), cores: bid.Tasks * d.cores, tasks: bid.Tasks, each: d, limit: o.Turn.Limit,
 			until: now.Add(max(BidTTL, min(o.Wait, BidTTL+timing.MaxTrip))), givesWay: givesWay(&o.Turn),
 		}
 	}
