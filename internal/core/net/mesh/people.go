@@ -2,6 +2,7 @@ package mesh
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
@@ -10,7 +11,7 @@ import (
 	"github.com/meshnode/meshnode/internal/core/net/mesh/people"
 )
 
-// confirmWait bounds how long Accept waits for a connected node to confirm.
+// confirmWait bounds how long Accept waits for a live node to confirm.
 const confirmWait = 3 * time.Second
 
 // People returns which person owns which node. Changed signals each new statement about that.
@@ -61,9 +62,11 @@ func (m *Mesh) Accept(ctx context.Context, p peer.ID) (api.Ownership, error) {
 	m.syncPeople(ctx)
 
 	isConfirmed := func() bool { return m.People().Owner(p).Person != "" }
-	if m.Connected(p) && !isConfirmed() {
+	isOnline := m.Connected(p) || slices.Contains(m.Alive(), p)
+	if isOnline && !isConfirmed() {
 		wait, cancel := context.WithTimeout(ctx, confirmWait)
 		defer cancel()
+		_ = m.host.Connect(wait, peer.AddrInfo{ID: p}) // otherwise the neighbors forward the statements
 		confirmed, stop := m.view.While(wait, isConfirmed)
 		defer stop()
 		<-confirmed.Done()
