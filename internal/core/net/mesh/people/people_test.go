@@ -191,18 +191,13 @@ func TestConflictIsResolvedByAskingAgain(t *testing.T) {
 	a, b := w.join("a", "", protocol.AllRoles()...), w.join("b", "", protocol.AllRoles()...)
 	w.must(a.Ask("ada")) // in a partition
 	w.must(b.Ask("ada"))
-	c := w.redeem("c", w.token(b, "ada"))
+	w.redeem("c", w.token(b, "ada"))
 	w.want("ada", "")
 
 	w.must(b.Ask("ada"))
 	w.sync()
 	w.want("ada", "a")
 	w.must(a.Accept(b.ID))
-	w.sync()
-	w.want("ada", "a b")
-	w.must(c.Ask("ada"))
-	w.sync()
-	w.must(b.Accept(c.ID))
 	w.sync()
 	w.want("ada", "a b c")
 }
