@@ -114,10 +114,10 @@ func (g *bootedGuest) limitOtherKinds() {
 
 // keepScripts replaces the program of the service. Its script and replica stay in their groups, and start once.
 func (g *bootedGuest) keepScripts() {
-	const script = `'echo began; mkfifo finish; cat finish; cat /proc/self/cgroup; echo kept >result; exit 7'`
+	const script = "echo began; mkfifo finish; cat finish; cat /proc/self/cgroup; echo kept >result; exit 7"
 	node := g.must(guestNodePID)
-	g.must("meshnode submit --name long --return result -- " + script)
-	g.must("meshnode submit --name steady --replicas 1 --port 8000 -- 'python3 -m http.server $PORT &' " + script)
+	g.must("meshnode submit --name long --return result -- '" + script + "'")
+	g.must("meshnode submit --name steady --replicas 1 --port 8000 -- 'python3 -m http.server $PORT & " + script + "'")
 	g.await("meshnode ssh long test -p finish && meshnode ssh steady test -p finish")
 
 	g.must("sudo dpkg --install meshnode.deb; meshnode restart", "^kept 1 task of long", "^kept 1 task of steady")
