@@ -233,7 +233,7 @@ func TestAllRanksResumeFromOneCheckpoint(t *testing.T) {
 	if m.nodes[1].borrowed != m.restored || m.nodes[2].borrowed != m.restored {
 		t.Error("a rank did not get the first rank's checkpoint")
 	}
-	wantText(t, "the warnings", fmt.Sprint(r.end.Warnings), "ranks 1, 2 had printed or written before it is missing", "on rank 1, it wrote a checkpoint")
+	wantText(t, "the warnings", fmt.Sprint(r.end.Warnings), "the standard output and the files of ranks 1, 2 from before it are missing", "on rank 1, it wrote a checkpoint")
 }
 
 func TestFirstOnlyEntersTheOthers(t *testing.T) {

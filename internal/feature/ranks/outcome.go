@@ -173,7 +173,7 @@ func (a *attempt) fileWarnings(files *mergedFiles) (warnings []string) {
 	}
 	if len(resumed) > 0 {
 		warnings = append(warnings, "the script resumed from a checkpoint, which has only the first rank's outputs, "+
-			"so anything that "+namedRanks(resumed)+" had printed or written before it is missing, except for the checkpoint; "+
+			"so the standard output and the files of "+namedRanks(resumed)+" from before it are missing, except for the checkpoint; "+
 			"let the first rank write the results, or write them to a --mount with :rw")
 	}
 	if len(cutOff) > 0 {
