@@ -206,6 +206,7 @@ func (g *Gossip) announced() (Load, bool) {
 // Run publishes this node's load until ctx is done.
 func (g *Gossip) Run(ctx context.Context) {
 	var p pacer
+	var d damper
 	var seq uint64
 	timer := time.NewTimer(0)
 	defer timer.Stop()
@@ -223,19 +224,24 @@ func (g *Gossip) Run(ctx context.Context) {
 		}
 		now := time.Now()
 		g.validator.reputation.sweep(now)
-		l, announced := g.announced()
+		actual, announced := g.announced()
 		if !announced {
 			continue
 		}
 		if g.missed.Swap(false) {
 			p.forgetMembers()
 		}
-		live, a := g.cfg.Members.Live(), capabilitiesOf(l)
+		live, a := g.cfg.Members.Live(), capabilitiesOf(actual)
 		n := len(live)
+		l, hiddenUntil := actual, time.Time{}
+		if p.started {
+			l, hiddenUntil = d.filter(actual, p.lastLoad, n, now)
+		}
 		p.lasting = p.resting && !slices.ContainsFunc(live, g.forgetsReports)
 		id := string(a.id())
 		whole, news := p.needsCapabilities(id, len(protocol.Encode(a)), n)
 		r := Report{Boot: g.cfg.Boot, Seq: seq + 1, TTL: int(reportTTL(n, 0) / time.Second), Load: l}
+		r.Load.Blocks, r.Load.Bytes = actual.Blocks, actual.Bytes // they cause no report, but cost nothing in one
 		if p.rests(l, news) {
 			r.TTL = int(maxReportTTL / time.Second)
 		}
@@ -246,6 +252,9 @@ func (g *Gossip) Run(ctx context.Context) {
 			g.publish(ctx, r.Seq, b)
 			p.sent(l, n, len(b), id, whole, rand.Float64(), now)
 			again = now.Add(minReportGap)
+		}
+		if !hiddenUntil.IsZero() && hiddenUntil.Before(again) {
+			again = hiddenUntil
 		}
 		timer.Reset(min(time.Until(again), recheckInterval))
 	}

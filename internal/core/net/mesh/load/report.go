@@ -10,8 +10,9 @@ import (
 )
 
 const (
-	// maxReport bounds one report: about 60 bytes of load, plus at most maxCapabilities.
-	maxReport = 2 << 10
+	// typicalReport is the size of a report without capabilities, and maxReport bounds one with them.
+	typicalReport = 60
+	maxReport     = 2 << 10
 	// maxCapabilities bounds the encoded capabilities. Longer lists are truncated, and a node that
 	// needs them asks the author. In a region of 256, 1 KiB is a member's budget for 90 seconds.
 	maxCapabilities    = 1 << 10
