@@ -58,8 +58,8 @@ const (
 	// MaxNodes is the maximum size of a testnet. Beyond it, a single process no longer models a
 	// mesh realistically. On real sockets, the limit on open files is reached first.
 	MaxNodes = 1024
-	// MaxRegionNodes is the maximum number of nodes in one region, where every node is connected to
-	// every other.
+	// MaxRegionNodes is the most nodes that "meshnode testnet" puts in one region by default, because
+	// every node there is connected to every other. A Config may ask for protocol.MaxRegionMembers.
 	MaxRegionNodes = 128
 )
 
@@ -142,9 +142,9 @@ func (c Config) validate() error {
 	if c.Nodes < 1 || c.Nodes > MaxNodes {
 		return fmt.Errorf("a testnet of %d nodes: the number of nodes must be between 1 and %d", c.Nodes, MaxNodes)
 	}
-	if c.Regions < 1 || c.Regions > min(c.Nodes, protocol.MaxRegions) || ceilDiv(c.Nodes, c.Regions) > MaxRegionNodes {
+	if c.Regions < 1 || c.Regions > min(c.Nodes, protocol.MaxRegions) || ceilDiv(c.Nodes, c.Regions) > protocol.MaxRegionMembers {
 		return fmt.Errorf("a testnet of %d nodes in %d regions: a region must have 1 to %d nodes, and a mesh at most %d regions",
-			c.Nodes, c.Regions, MaxRegionNodes, protocol.MaxRegions)
+			c.Nodes, c.Regions, protocol.MaxRegionMembers, protocol.MaxRegions)
 	}
 	if c.Absent[0] {
 		return errors.New("node 0 founds a testnet, so it must not be absent")

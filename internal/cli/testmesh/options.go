@@ -39,7 +39,8 @@ func (o *Options) Check() error {
 	case o.Regions > o.Nodes:
 		return fmt.Errorf("--regions %d exceeds --nodes %d", o.Regions, o.Nodes)
 	case !o.regionsFit():
-		return fmt.Errorf("--regions must leave at most %d nodes in each region, and be at most %d", testnet.MaxRegionNodes, protocol.MaxRegions)
+		return fmt.Errorf("--regions must leave at most %d nodes in each region, and be at most %d",
+			protocol.MaxRegionMembers, protocol.MaxRegions)
 	case o.Bad < 0 || o.Bad >= o.Nodes:
 		return fmt.Errorf("--bad must be from 0 to %d, one less than --nodes", o.Nodes-1)
 	case o.Every < time.Second || o.Length < 0:
@@ -66,7 +67,7 @@ func (o *Options) regionsFit() bool {
 	if o.Regions < 0 || o.Regions > protocol.MaxRegions {
 		return false
 	}
-	return o.Regions == 0 || o.Regions*testnet.MaxRegionNodes >= o.Nodes
+	return o.Regions == 0 || o.Regions*protocol.MaxRegionMembers >= o.Nodes
 }
 
 // config returns the testnet's configuration, without a directory.
