@@ -28,6 +28,14 @@ func (a *assigner) taken(k protocol.Key) bool {
 	return held || a.offers.has(k)
 }
 
+// free returns up to limit ready tasks of one stage that are neither taken nor skipped.
+func (a *assigner) free(limit int, skip func(protocol.Key) bool) []protocol.Key {
+	return a.plan.readyExcept(a.claims.primary.tasks, limit, func(k protocol.Key) bool { return a.taken(k) || skip(k) })
+}
+
+// skipNone is the argument of free that selects all free tasks.
+func skipNone(protocol.Key) bool { return false }
+
 // throttle returns those ready tasks of one stage that may be offered now. It enforces the job's
 // concurrency limit, and offers one task at a time if the job requests a delay between tasks. It
 // applies only to tasks that run programs. Two active coordinators, or a worker whose heartbeats

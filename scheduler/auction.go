@@ -63,8 +63,10 @@ func (a *auction) placeWithin(now time.Time, r restriction) ([]Effect, wait) {
 func (*auction) returned(time.Time, peer.ID, *protocol.Return) {}
 
 func (a *auction) backlog() backlog {
-	return backlog{hasTickets: len(a.tickets.at) > 0, place: a.tickets.place(), awaitsBids: len(a.offers.open) > 0, mayLeave: maxUnplaced}
+	return backlog{hasTickets: len(a.tickets.at) > 0, awaitsBids: len(a.offers.open) > 0, mayLeave: maxUnplaced}
 }
+
+func (a *auction) bestPlace() int { return a.tickets.place() }
 
 // offerReady offers ready tasks until none are left, no node can be asked, or maxOffers are open. It
 // also returns the reason that a task cannot run, if it has met one.
@@ -80,10 +82,10 @@ func (a *auction) offerReady(now time.Time, r restriction) (out []Effect, waitin
 		if slices.ContainsFunc(blocked, func(voters []peer.ID) bool { return slices.Equal(voters, a.plan.votes.voters[k]) }) {
 			return true
 		}
-		return a.assigner.taken(k) || a.plan.closed(k) || r.skips(k)
+		return a.plan.closed(k) || r.skips(k)
 	}
 	for len(a.offers.open) < maxOffers {
-		keys := a.assigner.throttle(now, a.offerable(skip))
+		keys := a.assigner.throttle(now, a.offerable(now, skip))
 		noneSkipped := len(noCandidates)+setAside+len(blocked) == 0
 		if len(a.offers.open) == 0 && noneSkipped { // keys shows how many tasks wait
 			if len(keys) == 0 {
@@ -94,7 +96,7 @@ func (a *auction) offerReady(now time.Time, r restriction) (out []Effect, waitin
 		if len(keys) == 0 {
 			break
 		}
-		keys, capable := r.narrow(keys, a.cluster.capable(keys[0].Stage))
+		keys, capable := r.narrow(keys, a.cluster.sharedCapable(keys[0].Stage))
 		if len(capable) == 0 && r.setAside(keys[0]) {
 			setAside++
 			continue
@@ -140,18 +142,16 @@ func (a *auction) offerReady(now time.Time, r restriction) (out []Effect, waitin
 	return out, waiting
 }
 
-// offerable returns ready tasks of one stage. While no node has room, which is true at most ticks
-// of a large job, it does not search beyond the first.
-func (a *auction) offerable(skip func(protocol.Key) bool) []protocol.Key {
-	keys := a.plan.Ready(1, skip)
+// offerable returns the free tasks of one stage from which the next offer is chosen.
+func (a *auction) offerable(now time.Time, skip func(protocol.Key) bool) []protocol.Key {
+	keys := a.assigner.free(1, skip)
 	if len(keys) == 0 {
 		return nil
 	}
-	held := a.claims.perNode()
-	if !slices.ContainsFunc(a.cluster.live, func(n Node) bool { return a.selector.room(&n, keys[0].Stage, held) > 0 }) {
-		return keys
+	if window := a.selector.window(now, keys[0].Stage); window > 1 {
+		return a.assigner.free(window, skip)
 	}
-	return a.plan.Ready(protocol.MaxOfferBatch, skip)
+	return keys
 }
 
 // isolate gives a task that has failed an offer of its own, because it has fewer candidates than

@@ -87,7 +87,8 @@ func (a *auction) award(now time.Time, id uint64) []Effect {
 	// A task may have been claimed or finished since the offer was made.
 	keys := slices.DeleteFunc(slices.Clone(o.keys), func(k protocol.Key) bool { return !a.claims.wants(k, o.backupFor) })
 	var order []*bidder // in the order in which they were first chosen
-	g := a.router.survey(now, o.keys[0], a.plan.votes.eligible(o.keys[0], a.cluster.capable(o.keys[0].Stage)))
+	eligible := a.plan.votes.eligible(o.keys[0], a.cluster.sharedCapable(o.keys[0].Stage))
+	g := a.router.surveyFor(now, o.keys[0], selectSorted(eligible, o.asked), eligible)
 	rooms := a.roomsFor(now, o, bidders)
 	for i := range keys {
 		for _, h := range bidders {

@@ -1,6 +1,7 @@
 package scheduler
 
 import (
+	"slices"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
@@ -21,11 +22,15 @@ const (
 // Invariants:
 //   - Every backoff ends at a fixed time, so no node is excluded permanently.
 //   - A node's receipt ends its backoff at once, and resets its count of dropped claims.
+//   - Before openUntil, open has every live node that is not backing off, and no node that is.
 type nodeBackoffs struct {
 	askAfter map[peer.ID]time.Time // the earliest time to ask each node again
 	refused  map[peer.ID]string    // the reasons of the nodes that refused their last offer
 	dropped  map[peer.ID]int       // consecutive claims that a node lost before starting them
 	lastFree peer.ID               // the sender of the last receipt or wake-up, which has a free slot
+
+	open      []peer.ID // sorted
+	openUntil time.Time // no backoff ends by itself before then
 }
 
 func newNodeBackoffs() *nodeBackoffs {
@@ -41,10 +46,45 @@ func (nb *nodeBackoffs) willing(id peer.ID) bool {
 }
 
 // start begins a node's backoff, in place of any other.
-func (nb *nodeBackoffs) start(id peer.ID, until time.Time) { nb.askAfter[id] = until }
+func (nb *nodeBackoffs) start(id peer.ID, until time.Time) {
+	nb.askAfter[id] = until
+	if at, found := slices.BinarySearch(nb.open, id); found {
+		nb.open = slices.Delete(nb.open, at, at+1)
+	}
+	if until.Before(nb.openUntil) {
+		nb.openUntil = until
+	}
+}
 
 // end lets a node be asked at once.
-func (nb *nodeBackoffs) end(id peer.ID) { delete(nb.askAfter, id) }
+func (nb *nodeBackoffs) end(id peer.ID) {
+	delete(nb.askAfter, id)
+	if at, found := slices.BinarySearch(nb.open, id); !found {
+		nb.open = slices.Insert(nb.open, at, id)
+	}
+}
+
+// openNodes returns the sorted IDs of the nodes that are not backing off, which may include some that have left. In a
+// busy mesh they are few, because every other node has a ticket. The caller must not keep the result.
+func (nb *nodeBackoffs) openNodes(now time.Time, live []Node) []peer.ID {
+	if now.Before(nb.openUntil) {
+		return nb.open
+	}
+	nb.open = nb.open[:0]
+	nb.openUntil = now.Add(maxRest)
+	for i := range live {
+		until := nb.askAfter[live[i].ID]
+		if !until.After(now) {
+			nb.open = append(nb.open, live[i].ID)
+		} else if until.Before(nb.openUntil) {
+			nb.openUntil = until
+		}
+	}
+	return nb.open
+}
+
+// forgetOpen must be called when the live nodes change.
+func (nb *nodeBackoffs) forgetOpen() { nb.openUntil = time.Time{} }
 
 // refuse records that a node has refused or ignored an offer, and begins its backoff.
 func (nb *nodeBackoffs) refuse(id peer.ID, why string, until time.Time) {

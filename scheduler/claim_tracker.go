@@ -71,16 +71,8 @@ func (t *claimTracker) holders() []peer.ID {
 	return out
 }
 
-// perNode counts the job's tasks that each node is known to hold.
-func (t *claimTracker) perNode() map[peer.ID]int {
-	out := map[peer.ID]int{}
-	for _, claims := range []*claimIndex{t.primary, t.backup} {
-		for id, tasks := range claims.by {
-			out[id] += len(tasks)
-		}
-	}
-	return out
-}
+// on counts the job's tasks that a node is known to hold.
+func (t *claimTracker) on(node peer.ID) int { return len(t.primary.by[node]) + len(t.backup.by[node]) }
 
 // held counts the unfinished claimed tasks that are running and queued. Short tasks start and end
 // between two heartbeats, so a node is assumed to run as many tasks as it last reported.

@@ -40,12 +40,15 @@ type claim struct {
 type claimIndex struct {
 	of      map[protocol.Key]claim // modified only by set and drop
 	by      map[peer.ID]map[protocol.Key]struct{}
+	tasks   taskSet                // the claimed tasks
 	soonest time.Time              // no claim expires before this time
 	victims map[protocol.Key]claim // see noteVictims
 }
 
 func newClaimIndex() *claimIndex {
-	return &claimIndex{of: map[protocol.Key]claim{}, by: map[peer.ID]map[protocol.Key]struct{}{}, victims: map[protocol.Key]claim{}}
+	return &claimIndex{
+		of: map[protocol.Key]claim{}, by: map[peer.ID]map[protocol.Key]struct{}{}, tasks: taskSet{}, victims: map[protocol.Key]claim{},
+	}
 }
 
 func (cs *claimIndex) set(k protocol.Key, c claim) {
@@ -55,6 +58,7 @@ func (cs *claimIndex) set(k protocol.Key, c claim) {
 			cs.by[c.by] = map[protocol.Key]struct{}{}
 		}
 		cs.by[c.by][k] = struct{}{}
+		cs.tasks.set(k, true)
 	}
 	cs.of[k] = c
 	if c.until.Before(cs.soonest) {
@@ -68,6 +72,7 @@ func (cs *claimIndex) drop(k protocol.Key) {
 		return
 	}
 	delete(cs.of, k)
+	cs.tasks.set(k, false)
 	delete(cs.by[c.by], k)
 	if len(cs.by[c.by]) == 0 {
 		delete(cs.by, c.by)

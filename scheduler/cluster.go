@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"sort"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
@@ -33,6 +34,9 @@ type cluster struct {
 	portables Portables // the live nodes that are portable
 	ranksLast Portables // the same, or none while a live node ranks all alike
 	hold      wait      // why the job is held, as of the last tick; see absence
+
+	slowest float64        // the lowest rate of a link, and at most assumedRate
+	able    map[int][]Node // by stage, the live nodes that meet its needs; filled on demand
 }
 
 // viewChange describes a view of the nodes, compared with the previous one.
@@ -50,15 +54,17 @@ func (cl *cluster) update(now time.Time, nodes []Node) viewChange {
 	change := viewChange{alive: make(map[peer.ID]bool, len(cl.live)), restarted: map[peer.ID]bool{}}
 	var storing []peer.ID
 	cl.portables = Portables{}
+	cl.able = nil
+	cl.slowest = assumedRate
 	for _, n := range cl.live {
 		change.alive[n.ID] = true
+		cl.slowest = min(cl.slowest, rateOf(&n))
 		if n.Portable {
 			cl.portables[n.ID] = true
 		}
-		at, wasLive := slices.BinarySearchFunc(known, n.ID, func(k Node, id peer.ID) int { return cmp.Compare(k.ID, id) })
-		if !wasLive {
+		if was := findSorted(known, n.ID); was == nil {
 			change.joined = true
-		} else if known[at].Boot != n.Boot {
+		} else if was.Boot != n.Boot {
 			change.restarted[n.ID] = true
 		}
 		if n.Stores() && !cl.cannotRead(&n) {
@@ -140,25 +146,56 @@ func (cl *cluster) barsStart(stage int) bool {
 	return m.Traits().Commands || m.Items > 0
 }
 
-// capable returns the live nodes that can run a stage's tasks now.
-func (cl *cluster) capable(stage int) []Node {
+// capable returns the live nodes that can run a stage's tasks now, sorted by ID.
+func (cl *cluster) capable(stage int) []Node { return slices.Clone(cl.sharedCapable(stage)) }
+
+// sharedCapable is capable for a caller that does not modify the result.
+func (cl *cluster) sharedCapable(stage int) []Node {
 	if cl.barsStart(stage) {
 		return nil
 	}
-	needs := NeedsOf(cl.plan.Manifest, stage)
-	var out []Node
-	for _, n := range cl.live {
-		if cl.cannotRead(&n) {
-			continue
+	able, isKnown := cl.able[stage]
+	if !isKnown {
+		able = cl.findAble(stage)
+		if cl.able == nil {
+			cl.able = map[int][]Node{}
 		}
-		if n.Guest && len(cl.plan.Manifest.Stages[stage].Steps) == 0 {
-			continue
-		}
-		if n.Can(needs) == "" && !n.Paused && !cl.plan.votes.distrusted[n.ID] {
-			out = append(out, n)
+		cl.able[stage] = able
+	}
+	if distrusted := cl.plan.votes.distrusted; len(distrusted) > 0 {
+		return slices.DeleteFunc(slices.Clone(able), func(n Node) bool { return distrusted[n.ID] })
+	}
+	return able
+}
+
+func (cl *cluster) findAble(stage int) []Node {
+	needs, onlyCombines := NeedsOf(cl.plan.Manifest, stage), len(cl.plan.Manifest.Stages[stage].Steps) == 0
+	isUnable := func(n Node) bool {
+		inWrongRegion := n.Guest && onlyCombines
+		return inWrongRegion || n.Paused || cl.cannotRead(&n) || n.Can(needs) != ""
+	}
+	if !slices.ContainsFunc(cl.live, isUnable) { // thousands of waiting jobs would each keep a copy
+		return slices.Clip(cl.live)
+	}
+	return slices.DeleteFunc(slices.Clone(cl.live), isUnable)
+}
+
+// findSorted returns the node with the given ID, or nil. The list must be sorted by ID.
+func findSorted(nodes []Node, id peer.ID) *Node {
+	if at, found := sort.Find(len(nodes), func(i int) int { return cmp.Compare(id, nodes[i].ID) }); found {
+		return &nodes[at]
+	}
+	return nil
+}
+
+// selectSorted is findSorted for several IDs. It leaves out the unknown ones.
+func selectSorted(nodes []Node, ids []peer.ID) (selected []Node) {
+	for _, id := range ids {
+		if n := findSorted(nodes, id); n != nil {
+			selected = append(selected, *n)
 		}
 	}
-	return out
+	return selected
 }
 
 // whyNoNode explains why no live node can run a stage.

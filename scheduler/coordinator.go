@@ -134,6 +134,7 @@ func (s *Steward) Waiting() string { return s.waiting.text }
 // restarted lose their claims.
 func (s *Steward) SetNodes(now time.Time, nodes []Node) []Effect {
 	change := s.cluster.update(now, nodes)
+	s.backoffs.forgetOpen()
 	s.restsUntil = time.Time{}
 	s.role.setCoordinators(now, s.cluster.coordinators())
 	if change.joined {

@@ -58,9 +58,9 @@
 // timetable.go holds the runs of a schedule, and once.go and shell.go bind tasks to their only nodes. The other
 // parts are shared:
 //
-//   - Who holds which task: claim*.go, restart.go, offers.go and assign.go.
-//   - Which nodes are asked, and which bids win: cluster.go, strategy.go, backoffs.go, locality.go, router.go,
-//     transfer.go and spill.go.
+//   - Who holds which task: claim*.go, task_set.go, restart.go, offers.go and assign.go.
+//   - Which nodes are asked, and which bids win: cluster.go, strategy.go, room.go, backoffs.go, locality.go,
+//     router.go, transfer.go and spill.go.
 //   - Failed runs: retry*.go, refund.go, crash.go, attempts.go, space.go, disk_full.go and judge.go.
 //   - Backup runs of slow tasks, which a service does without: speculate.go and take_back.go.
 //   - The runs of two sides of a partition: rivals.go stops one, reopen.go objects to a failure, and

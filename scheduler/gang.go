@@ -99,13 +99,14 @@ func (r withoutRanks) skips(k protocol.Key) bool { return member.HasRanks(r.mani
 
 func (g *gang) giveUp() []Effect { return append(g.auction.giveUp(), g.leaveQueues()...) }
 
+func (g *gang) bestPlace() int { return cmp.Or(g.places.place(), g.auction.bestPlace()) }
+
 // backlog lets no task leave, because ranks stay in the job's region.
 func (g *gang) backlog() backlog {
 	joins := g.auction.backlog()
 	surveying := g.id != 0 && !g.surveyed
 	return backlog{
 		hasTickets: len(g.places.at) > 0 || joins.hasTickets,
-		place:      cmp.Or(g.places.place(), joins.place),
 		awaitsBids: g.reserving != nil || surveying || joins.awaitsBids,
 	}
 }
@@ -237,7 +238,7 @@ func (g *gang) chooseReady(now time.Time, nodes []Node) []Node {
 		}
 		return 0
 	}
-	g.selector.sortByLoad(ready, nil)
+	g.selector.sortByLoad(ready)
 	sorting.StableBy(ready, func(a, b Node) int {
 		return cmp.Or(cmp.Compare(g.places.at[a.ID].Stops, g.places.at[b.ID].Stops), drawback(a)-drawback(b))
 	})

@@ -110,9 +110,8 @@ func (sel *selector) localTasks(now time.Time, keys []protocol.Key, eligible []N
 	if len(sel.router.locality.splits[stage]) == 0 || !followsData(sel.plan.Manifest) || len(sel.plan.Ledger.Failures(keys[0])) > 0 {
 		return nil, nil
 	}
-	held := sel.claims.perNode()
-	open := sel.askable(now, stage, sel.retries.admitted(now, keys[0], eligible), held)
-	sel.sortByLoad(open, held)
+	open := sel.askable(now, stage, sel.retries.admitted(now, keys[0], eligible))
+	sel.sortByLoad(open)
 	for i, n := range open {
 		local := slices.DeleteFunc(slices.Clone(keys), func(k protocol.Key) bool { return !slices.Contains(sel.router.locality.located(k), n.ID) })
 		if local = sel.router.locality.fewestHolders(local); len(local) > 0 && sel.router.survey(now, local[0], eligible).admits(n.ID) {

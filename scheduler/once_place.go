@@ -31,6 +31,8 @@ func (p *chosenPlacer) giveUp() []Effect { return p.auction.giveUp() }
 
 func (p *chosenPlacer) backlog() backlog { return p.auction.backlog() }
 
+func (p *chosenPlacer) bestPlace() int { return p.auction.bestPlace() }
+
 func (p *chosenPlacer) whyIdle(now time.Time) wait {
 	return p.auction.explainIdle(now, p.whyNotStarted)
 }

@@ -21,7 +21,7 @@ func TestHugeRunTimeKeepsEstimatesValid(t *testing.T) {
 	}
 	s.auction.giveUp()
 	s.claims.primary = newClaimIndex()
-	clear(s.backoffs.askAfter)
+	endBackoffs(s)
 	offers := 0
 	for _, e := range s.Tick(now.Add(time.Second)) {
 		if o, ok := e.(Send); ok {
@@ -59,7 +59,7 @@ func TestContestedInputsAreNotAwarded(t *testing.T) {
 	say(s.plan, protocol.Key{Index: 1}, "a", "two")
 	s.auction.giveUp()
 	s.claims.primary = newClaimIndex()
-	clear(s.backoffs.askAfter)
+	endBackoffs(s)
 	next := protocol.Key{Stage: 1}
 	s.Tick(now.Add(time.Second))
 	var id uint64

@@ -25,6 +25,8 @@ type placer interface {
 	giveUp() []Effect
 	// backlog describes what waits for room.
 	backlog() backlog
+	// bestPlace returns the job's best place on any node's waitlist, or 0.
+	bestPlace() int
 	// whyIdle explains why no task has run for a while, although place has met no obstacle.
 	whyIdle(now time.Time) wait
 	// whyDeclined returns why a capable node has not taken the next task, or "" if it has given no reason.
@@ -34,7 +36,6 @@ type placer interface {
 // backlog describes the tasks that wait for room.
 type backlog struct {
 	hasTickets bool
-	place      int  // the best place on any node's waitlist, or 0
 	awaitsBids bool // a timeout is near
 	mayLeave   int  // how many ready tasks may go to other regions
 }

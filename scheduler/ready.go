@@ -43,7 +43,7 @@ func (p *Plan) complete() bool { return p.Root().Defined() && p.idle() }
 
 // idle reports whether no task is both needed and ready.
 func (p *Plan) idle() bool {
-	return len(p.Ready(1, func(protocol.Key) bool { return false })) == 0
+	return len(p.Ready(1, skipNone)) == 0
 }
 
 // ready reports whether all dependencies of task k are done and not lost.
@@ -95,6 +95,11 @@ func (p *Plan) blocked(stage int) bool {
 // Ready returns up to limit tasks of one stage that are needed, ready and not skipped. It prefers
 // later stages, because they free the results of earlier ones.
 func (p *Plan) Ready(limit int, skip func(protocol.Key) bool) []protocol.Key {
+	return p.readyExcept(nil, limit, skip)
+}
+
+// readyExcept is like Ready, and passes quickly over some tasks for which skip is known to be true.
+func (p *Plan) readyExcept(skipped taskSet, limit int, skip func(protocol.Key) bool) []protocol.Key {
 	if p.runs.repeats() {
 		return p.readyRun(skip)
 	}
@@ -104,7 +109,7 @@ func (p *Plan) Ready(limit int, skip func(protocol.Key) bool) []protocol.Key {
 		}
 		var out []protocol.Key
 		for page := range p.low[s] {
-			if out = p.readyIn(out, s, page, limit, skip); len(out) == limit {
+			if out = p.readyIn(out, pageKey{s, page}, skipped, limit, skip); len(out) == limit {
 				break
 			}
 		}
@@ -117,10 +122,16 @@ func (p *Plan) Ready(limit int, skip func(protocol.Key) bool) []protocol.Key {
 
 // readyIn appends the ready tasks of one page. It remembers the page's finished prefix, so that
 // later calls skip it.
-func (p *Plan) readyIn(out []protocol.Key, stage, page, limit int, skip func(protocol.Key) bool) []protocol.Key {
-	low := &p.low[stage][page]
-	for i := *low; i < pageTasks && page*pageTasks+i < p.Manifest.Stages[stage].Tasks && len(out) < limit; i++ {
-		k := protocol.Key{Stage: stage, Index: page*pageTasks + i}
+func (p *Plan) readyIn(out []protocol.Key, page pageKey, skipped taskSet, limit int, skip func(protocol.Key) bool) []protocol.Key {
+	low, first := &p.low[page.stage][page.number], page.number*pageTasks
+	end := min(pageTasks, p.Manifest.Stages[page.stage].Tasks-first)
+	if *low >= end {
+		return out
+	}
+
+	bits := skipped[page]
+	for i := bits.nextAbsent(*low); i < end && len(out) < limit; i = bits.nextAbsent(i + 1) {
+		k := protocol.Key{Stage: page.stage, Index: first + i}
 		if p.available(k) {
 			if i == *low {
 				*low++

@@ -5,8 +5,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/libp2p/go-libp2p/core/peer"
-
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -18,18 +16,18 @@ func TestLostInputIsWaitedFor(t *testing.T) {
 	k, tries := protocol.Key{}, 0
 	for range 4000 { // 100 s
 		now = now.Add(25 * time.Millisecond)
-		s.backoffs.askAfter = nil
+		endBackoffs(s)
 		if text := concluded(s.Tick(now)); text != "" {
 			t.Fatalf("the job failed: %s", text)
 		}
 		if len(s.offers.open) > 0 {
 			tries++
 			s.offers.open = map[uint64]*offer{}
-			s.backoffs.askAfter = map[peer.ID]time.Time{}
+			endBackoffs(s)
 			failedRun(s, "a", protocol.FailInput, tries)
 			s.FailedRun(now, "a", &protocol.Failure{Task: k, Kind: protocol.FailInput, Lost: s.plan.Job})
 		}
-		s.backoffs.askAfter = map[peer.ID]time.Time{}
+		endBackoffs(s)
 	}
 	if tries < 8 || tries > 20 {
 		t.Errorf("tried %d times in 100 s", tries)
@@ -101,5 +99,11 @@ func TestNodeThatStartsNothingBacksOff(t *testing.T) {
 	receive(s, now, protocol.Key{}, "a", time.Second)
 	if s.backoffs.askAfter["a"].After(now) {
 		t.Error("the node is still not asked after delivering a result")
+	}
+}
+
+func endBackoffs(s *Steward) {
+	for id := range s.backoffs.askAfter {
+		s.backoffs.end(id)
 	}
 }

@@ -93,22 +93,23 @@ func (p *spreader) backlog() backlog {
 	return b
 }
 
+func (p *spreader) bestPlace() int { return p.auction.bestPlace() }
+
 // whyIdle has no reason, because the free tasks of a service are only spares.
 func (*spreader) whyIdle(time.Time) wait { return wait{} }
 
-// offer offers a free task to the least loaded of the nodes that can be asked now.
+// offer offers a free task to the least loaded of the nodes that can be asked now. They are sorted by ID.
 func (p *spreader) offer(now time.Time, nodes []Node) []Effect {
 	a := p.auction
-	held := a.claims.perNode()
-	ask := a.selector.askable(now, 0, nodes, held)
+	ask := a.selector.askable(now, 0, nodes)
 	if len(ask) == 0 {
 		return nil
 	}
-	keys := a.plan.Ready(1, func(k protocol.Key) bool { return a.assigner.taken(k) || a.plan.closed(k) })
+	keys := a.assigner.free(1, a.plan.closed)
 	if len(keys) == 0 || keys[0].Stage != 0 { // the spare tasks are still draining
 		return nil
 	}
-	a.selector.sortByLoad(ask, held)
+	a.selector.sortByLoad(ask)
 	return a.open(now, keys, lists.First(protocol.OfferFanout, ask), "")
 }
 

@@ -56,7 +56,7 @@ func (sp *speculator) speculate(now time.Time) []Effect {
 		return nil
 	}
 	sp.searched = now
-	if len(sp.plan.Ready(1, sp.assigner.taken)) > 0 {
+	if len(sp.assigner.free(1, skipNone)) > 0 {
 		return nil
 	}
 	sp.abandonStuck(now)
@@ -66,9 +66,9 @@ func (sp *speculator) speculate(now time.Time) []Effect {
 			break
 		}
 		c := sp.claims.primary.of[k]
-		held := sp.claims.perNode()
+		rule := sp.selector.roomRule(k.Stage)
 		ask := sp.selector.candidates(now, k, slices.DeleteFunc(sp.plan.votes.eligible(k, sp.cluster.capable(k.Stage)), func(n Node) bool {
-			return n.ID == c.by || slices.Contains(c.from, n.ID) || sp.selector.room(&n, k.Stage, held) == 0
+			return n.ID == c.by || slices.Contains(c.from, n.ID) || rule.room(&n) == 0
 		}))
 		if len(ask) == 0 {
 			continue

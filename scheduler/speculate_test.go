@@ -129,7 +129,7 @@ func TestRunThatLostFreesItsSlot(t *testing.T) {
 		s.claims.awarded(now, k, claim{by: loser}, backupLoses)
 		wantHeld := func(when string, want int) {
 			t.Helper()
-			if got := s.claims.perNode()[loser]; got != want {
+			if got := s.claims.on(loser); got != want {
 				t.Errorf("%s, the loser (backup: %v) holds %d tasks, want %d", when, backupLoses, got, want)
 			}
 		}

@@ -15,7 +15,7 @@ func (s *Steward) Stall() *protocol.Stall {
 	if !s.role.acting || s.plan.Ended() != nil {
 		return nil
 	}
-	next := s.plan.Ready(1, func(k protocol.Key) bool { return s.assigner.taken(k) || s.plan.closed(k) })
+	next := s.assigner.free(1, s.plan.closed)
 	if len(next) == 0 { // it may be queued on a node
 		next = s.plan.Ready(1, s.plan.closed)
 	}
@@ -24,9 +24,9 @@ func (s *Steward) Stall() *protocol.Stall {
 	}
 
 	stall := &protocol.Stall{Stage: next[0].Stage}
-	needs, held := NeedsOf(s.plan.Manifest, stall.Stage), s.claims.perNode()
+	needs := NeedsOf(s.plan.Manifest, stall.Stage)
 	for _, n := range s.cluster.live {
-		if c := s.declined(&n, needs, next[0], held[n.ID]); c.Reason != "" && len(stall.Declined) < protocol.MaxDeclined {
+		if c := s.declined(&n, needs, next[0], s.claims.on(n.ID)); c.Reason != "" && len(stall.Declined) < protocol.MaxDeclined {
 			c.Reason = protocol.Cut(c.Reason, protocol.MaxName)
 			stall.Declined = append(stall.Declined, c)
 		}

@@ -161,7 +161,7 @@ func (s *Steward) describeOpen(now time.Time, st *protocol.JobState) {
 	why := s.whyIdle(now)
 	st.Waiting, st.Cause = why.text, why.cause
 	s.describeSilence(now, st)
-	st.Place = s.placer.backlog().place
+	st.Place = s.placer.bestPlace()
 
 	var nodes []peer.ID
 	for k, c := range s.claims.primary.of {

@@ -163,6 +163,7 @@ func TestNowExplainsWaitingTask(t *testing.T) {
 	receive(s, now, k, "a", time.Second)
 	expect(k, "done", "by ")
 	s.plan.Manifest.Stages[0].Steps[0].Kind = protocol.Exec
+	s.SetNodes(now, s.cluster.live) // a real manifest never changes, so the capable nodes are remembered
 	s.claims.primary, s.offers.open = newClaimIndex(), map[uint64]*offer{}
 	expect(protocol.Key{Index: 1}, "ready", "does not allow exec")
 }

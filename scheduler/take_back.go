@@ -37,9 +37,9 @@ func (sp *speculator) takeBack(now time.Time) (out []Effect) {
 		switch {
 		case stillFetching && slowerThanExpected && !g.pays(r, transfer-g.least-age):
 			out = append(out, sp.recall(now, k, why+", which is longer than was expected"))
-		case homeWouldWin && len(sp.offers.open) == 0 && len(sp.plan.Ready(1, sp.assigner.taken)) == 0:
+		case homeWouldWin && len(sp.offers.open) == 0 && len(sp.assigner.free(1, skipNone)) == 0:
 			idle := slices.DeleteFunc(sp.plan.votes.eligible(k, sp.cluster.capable(k.Stage)), func(n Node) bool {
-				return !slices.Contains(g.home, n.ID) || g.held[n.ID] >= n.Slots
+				return !slices.Contains(g.home, n.ID) || g.held(n.ID) >= n.Slots
 			})
 			if ask := sp.selector.candidates(now, k, idle); len(ask) > 0 && len(sp.assigner.throttle(now, []protocol.Key{k})) > 0 {
 				out = append(out, sp.offerBackup(now, k, ask, why+", and a node that has it is idle")...)

@@ -137,7 +137,7 @@ func (a *auction) nextRenewal(now time.Time) time.Time {
 		return time.Time{}
 	}
 	next := now.Add(maxRest)
-	for _, n := range a.cluster.capable(a.tickets.stage) {
+	for _, n := range a.cluster.sharedCapable(a.tickets.stage) {
 		if _, hasTicket := a.tickets.at[n.ID]; !hasTicket {
 			return time.Time{}
 		}
@@ -223,7 +223,7 @@ func (a *auction) wakeUp(now time.Time, from peer.ID, b *protocol.Bid, tick func
 	if a.offers.awaited()[from] {
 		return out
 	}
-	unoffered := a.assigner.throttle(now, a.plan.Ready(1, a.assigner.taken))
+	unoffered := a.assigner.throttle(now, a.assigner.free(1, skipNone))
 	if len(a.offers.open) == 0 || len(unoffered) > 0 {
 		out = append(out, a.returnTicket(from, b.Reservation))
 	}

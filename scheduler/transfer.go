@@ -124,15 +124,35 @@ type routeTable struct {
 
 	now     time.Time
 	traffic *traffic
-	held    map[peer.ID]int
-	left    int           // the stage's unfinished tasks that have not moved
-	took    time.Duration // the mean run time at home, or 0
-	stalled time.Duration // since the last progress at home
-	pace    time.Duration // see stageTraffic.paceAt
-	shuffle bool          // the next stage waits for the result
-	located bool          // the task's split has holders of its own; see locality
+	claims  *claimTracker
+	added   map[peer.ID]int // by assign
+	left    int             // the stage's unfinished tasks that have not moved
+	took    time.Duration   // the mean run time at home, or 0
+	stalled time.Duration   // since the last progress at home
+	pace    time.Duration   // see stageTraffic.paceAt
+	shuffle bool            // the next stage waits for the result
+	located bool            // the task's split has holders of its own; see locality
 
 	fetchesAnywhere bool // its input is scattered, and takes a while to fetch even at home
+}
+
+// surveyFor is survey for a caller that asks only about some of the capable nodes. If no transfer of the task matters
+// anywhere, the others cannot change the answers, so it does not look at them.
+func (rt *router) surveyFor(now time.Time, k protocol.Key, some, capable []Node) *routeTable {
+	input, _ := rt.plan.inputBytes(k, rt.split(k))
+	longest := travelTime(input+rt.expectedOutput(k.Stage, input), rt.cluster.slowest)
+	if longest <= negligibleTransfer && rt.locality.located(k) == nil {
+		return rt.survey(now, k, some)
+	}
+	return rt.survey(now, k, capable)
+}
+
+// expectedOutput returns the mean size of a stage's results, or else that of a task's input.
+func (rt *router) expectedOutput(stage int, input float64) float64 {
+	if finished := rt.took[stage].N; finished > 0 {
+		return rt.traffic.stages[stage].output / float64(finished)
+	}
+	return input
 }
 
 // survey returns the routeTable of task k among some nodes that can run it.
@@ -142,7 +162,7 @@ func (rt *router) survey(now time.Time, k protocol.Key, nodes []Node) *routeTabl
 		stage.progressed = now
 	}
 	g := &routeTable{
-		routes: rt.routes(k, nodes), least: math.MaxInt64, now: now, traffic: &rt.traffic, held: rt.claims.perNode(),
+		routes: rt.routes(k, nodes), least: math.MaxInt64, now: now, traffic: &rt.traffic, claims: rt.claims, added: map[peer.ID]int{},
 		left: m.Stages[k.Stage].Tasks - rt.plan.done[k.Stage], took: stage.atHome.Mean(), stalled: now.Sub(stage.progressed),
 		pace: stage.paceAt(now), shuffle: k.Stage < DataStage(m),
 	}
@@ -216,15 +236,14 @@ func (g *routeTable) scatteredTransfer() (median time.Duration, scattered bool) 
 func (rt *router) routes(k protocol.Key, nodes []Node) map[peer.ID]route {
 	m := rt.plan.Manifest
 	total, holds := rt.plan.inputBytes(k, rt.split(k))
-	output, finished := total, rt.took[k.Stage].N
-	if finished > 0 {
-		output = rt.traffic.stages[k.Stage].output / float64(finished)
-	}
+	output, finished := rt.expectedOutput(k.Stage, total), rt.took[k.Stage].N
 	source := 0.0 // the rate of the fastest other node that holds a part of the inputs
-	for i := range rt.cluster.live {
-		if n := &rt.cluster.live[i]; holds[n.ID] > 0 && n.ID == rt.self {
+	for id, bytes := range holds {
+		switch n := findSorted(rt.cluster.live, id); {
+		case n == nil || bytes <= 0:
+		case id == rt.self:
 			source = math.Inf(1)
-		} else if holds[n.ID] > 0 {
+		default:
 			source = max(source, rateOf(n))
 		}
 	}
@@ -327,11 +346,11 @@ func (g *routeTable) admits(id peer.ID) bool {
 	busy, probed := g.traffic.busy[id]
 	movesData := g.nearest > 0 || g.fetchesAnywhere
 	switch {
-	case g.took == 0 && movesData && g.held[id] >= r.slots:
+	case g.took == 0 && movesData && g.held(id) >= r.slots:
 		return false // a task of unknown length is not queued, so that it can still go elsewhere
 	case !r.away:
 		return true
-	case g.isCheap(r), g.located && (g.held[id] >= r.slots || g.wait() < g.cost(id)+localWait):
+	case g.isCheap(r), g.located && (g.held(id) >= r.slots || g.wait() < g.cost(id)+localWait):
 		return false
 	case r.measured:
 	case !probed:
@@ -353,10 +372,13 @@ func (g *routeTable) pays(r route, cost time.Duration) bool {
 	return cost < g.wait() && (!g.shuffle || r.back <= cmp.Or(g.took, g.stalled)/readerSlots)
 }
 
+// held counts the tasks of a node, with those that it is about to get.
+func (g *routeTable) held(id peer.ID) int { return g.claims.on(id) + g.added[id] }
+
 // assign records that a node gets one more task.
 func (g *routeTable) assign(id peer.ID) {
 	r := g.routes[id]
-	g.held[id]++
+	g.added[id]++
 	if !r.away {
 		return
 	}

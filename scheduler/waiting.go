@@ -59,7 +59,7 @@ func (a *auction) whyUnplaced(next protocol.Key) wait {
 
 // whyRefused explains why the nodes that are asked for a stage's tasks take none.
 func (a *auction) whyRefused(stage int, asked []Node) wait {
-	if len(a.cluster.capable(stage)) == 0 {
+	if len(a.cluster.sharedCapable(stage)) == 0 {
 		return wait{a.cluster.whyNoNode(stage), protocol.CauseNoNode}
 	}
 	needs := NeedsOf(a.plan.Manifest, stage)
@@ -80,5 +80,5 @@ func (a *auction) whyRefused(stage int, asked []Node) wait {
 // lacksCapableNode reports whether no live node can run the next ready task.
 func (a *auction) lacksCapableNode() bool {
 	next := a.plan.Ready(1, a.plan.closed)
-	return len(next) > 0 && len(a.cluster.capable(next[0].Stage)) == 0
+	return len(next) > 0 && len(a.cluster.sharedCapable(next[0].Stage)) == 0
 }

@@ -71,8 +71,10 @@ func SameStanding(a, b []Node) bool {
 
 // Find returns the node with the given ID, or the zero Node.
 func Find(nodes []Node, id peer.ID) (Node, bool) {
-	if at := slices.IndexFunc(nodes, func(n Node) bool { return n.ID == id }); at >= 0 {
-		return nodes[at], true
+	for i := range nodes { // by index, because a Node is large
+		if nodes[i].ID == id {
+			return nodes[i], true
+		}
 	}
 	return Node{}, false
 }
