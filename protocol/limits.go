@@ -108,8 +108,11 @@ const (
 	MaxRuns       = 4096
 	// MaxFind limits the DAGs in one Find.
 	MaxFind = 256
-	// MaxLent limits the nodes that a region lends at once.
+	// MaxLent limits the nodes that a region lends in one response.
 	MaxLent = 32
+	// MaxBorrowed is the number of connections that a node keeps for workers of other regions. Their heartbeats then
+	// number about 4,000 a second.
+	MaxBorrowed = 1024
 	// MaxChosen limits the nodes on which an at-most-once job may run. It allows a whole region.
 	MaxChosen = 256
 	// MaxSources limits the sources in one Hold. A whole region may have the content.

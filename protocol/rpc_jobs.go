@@ -298,11 +298,13 @@ type Lend struct {
 	Slots int   `cbor:"2,keyasint"` // the number of slots wanted
 	// Busy also asks for members that are full, in whose queues the tasks then wait. Earlier releases ignore it.
 	Busy bool `cbor:"3,keyasint,omitempty"`
+	// Except lists members that the caller has already borrowed. Earlier releases ignore it.
+	Except []peer.ID `cbor:"4,keyasint,omitempty"`
 }
 
 // Bounded implements Question.
 func (l Lend) Bounded() bool {
-	return l.Slots > 0 && l.Slots <= MaxTasks && l.Needs.Bounded()
+	return l.Slots > 0 && l.Slots <= MaxTasks && l.Needs.Bounded() && peersBounded(l.Except, MaxRegionMembers)
 }
 
 // LendAnswer is the response to Lend.

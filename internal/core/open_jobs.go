@@ -158,8 +158,8 @@ func (n *Node) openPools() error {
 		Group: n.Group, Logger: c.Logger, Dir: c.Dir, Secrets: n.Secrets, Stat: n.Files.Stat,
 	})
 	n.Maps = &mapfunc.Mesh{
-		Resolve: n.Cluster.ResolveFunc, Open: n.Calls.Open, CheckAncestors: n.Calls.CheckAncestors, Submit: n.Submit.Submit, Jobs: n.Jobs,
-		Group: n.Group, Scratch: c.Path(ScratchDir), Logger: c.Logger,
+		Resolve: n.Cluster.ResolveFunc, Open: n.Calls.OpenMap, RemoteSlots: n.Calls.RemoteSlots, CheckAncestors: n.Calls.CheckAncestors,
+		Submit: n.Submit.Submit, Jobs: n.Jobs, Group: n.Group, Scratch: c.Path(ScratchDir), Logger: c.Logger,
 	}
 	n.Activity = activity.New(activity.Config{
 		Cluster: n.Cluster, Pools: n.Calls.Pools, FailedPools: n.Calls.FailedPools, Recorder: n.Usage, BusySlots: n.Engine.BusySlots,

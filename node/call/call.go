@@ -63,9 +63,9 @@ func Funcs(definitions ...Definition) map[string]api.Func {
 	return funcs
 }
 
-// Map calls the function with each item, on all nodes of the region that have it, and returns the values in the order
-// of the items. It is much faster than Submit, because it stores nothing: the calls outlive any other node, but end with
-// ctx and with n.
+// Map calls the function with each item, on the nodes that have it, and returns the values in the order of the items.
+// It uses other regions if its own is busy. It is much faster than Submit, because it stores nothing: the calls outlive
+// any other node, but end with ctx and with n.
 //
 // Map takes the options Tries, Timeout, Require and Partial. Without the last, the first item that has used up its tries
 // ends the map with an *Error. Map also fails with api.ErrInput and api.ErrNoCapableNode.

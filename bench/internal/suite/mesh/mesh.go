@@ -61,6 +61,10 @@ func scenarios(victims int) []scenario {
 		// The target allows for news of third regions, which spreads once a minute.
 		{name: "simulated", about: "1,000 nodes in 20 regions in virtual time, and a job that spills over to other regions",
 			nodes: 1000, minNodes: 20, regions: 20, within: 120, measure: simulated},
+		{name: "width", about: "250 nodes in five regions in virtual time: the time of a job and of a map that need them all",
+			nodes: 250, minNodes: 10, regions: 5, measure: width},
+		{name: "traffic", about: "100 nodes in virtual time: the bytes of a job of one task, and for each task, beside 50 nodes",
+			nodes: 100, minNodes: 4, regions: 1, measure: traffic},
 		{name: "overloaded", about: "20 nodes for --overload, with input up to 100 ms late: none may be declared dead",
 			nodes: 20, minNodes: 3, regions: 1, measure: overloaded},
 		{name: "detect", about: "50 processes: time to detect killed, stopped and resumed nodes",

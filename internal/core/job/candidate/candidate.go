@@ -100,7 +100,7 @@ func Lendable(nodes []scheduler.Node, q *protocol.Lend) []protocol.Lent {
 	var out []protocol.Lent
 	for _, n := range nodes {
 		isWanted := n.Load < n.Slots || q.Busy && n.Slots > 0
-		if isWanted && n.Can(q.Needs) == "" {
+		if isWanted && n.Can(q.Needs) == "" && !slices.Contains(q.Except, n.ID) {
 			out = append(out, protocol.Lent{Peer: n.ID, Boot: n.Boot, Slots: n.Slots, Load: n.Load, Has: n.Has.Fitted()})
 		}
 	}

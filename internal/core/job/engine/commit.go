@@ -13,6 +13,7 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/core/data/replica"
+	"github.com/meshnode/meshnode/internal/core/job/borrow"
 	"github.com/meshnode/meshnode/internal/core/job/ledger"
 	"github.com/meshnode/meshnode/internal/core/job/runnable"
 	"github.com/meshnode/meshnode/internal/core/net/rpc"
@@ -53,7 +54,7 @@ func (e *Engine) Runnable(ctx context.Context, m *protocol.Manifest) error {
 
 func (cm *committer) runnable(ctx context.Context, m *protocol.Manifest) error {
 	return runnable.Check(ctx, cm.Cluster, m, func(needs protocol.Needs) bool {
-		return len(cm.requestLoans(ctx, protocol.Lend{Needs: needs, Slots: 1, Busy: true})) > 0
+		return len(borrow.Workers(ctx, cm.Cluster, protocol.Lend{Needs: needs, Slots: 1, Busy: true})) > 0
 	})
 }
 
@@ -153,7 +154,7 @@ func (cm *committer) begin(ctx context.Context, m *protocol.Manifest, fact ledge
 	return cm.record(ctx, fact.Body.Job, fact.Body.Kind, func(now time.Time, j *job) {
 		j.located = now
 		if len(m.Stored) == 0 || !m.Early || splits != nil { // the bundle's holders have no input that is read in place
-			j.coordinator.SetSources(sources)
+			j.setSources(sources, now.Add(drawLocateRest()))
 		}
 		if splits != nil {
 			j.coordinator.SetSplits(splits)

@@ -39,7 +39,7 @@ type job struct {
 	unwritten []storage.Pair
 	hasLogs   bool
 	announced time.Time // when its coordinators were last sent a digest
-	located   time.Time // when the holders of its inputs were last looked up
+	located   time.Time // when the holders of its inputs were last looked up, or later if they need no lookup
 	viewIsOld bool      // a fact, such as its commit, may have changed its coordinators since setNodes
 	settling  bool
 	yielded   bool // a settlement has waited for the reader of the result

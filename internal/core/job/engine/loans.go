@@ -9,10 +9,8 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/internal/base/sorting"
+	"github.com/meshnode/meshnode/internal/core/job/borrow"
 	"github.com/meshnode/meshnode/internal/core/job/candidate"
-	"github.com/meshnode/meshnode/internal/core/net/cluster"
-	"github.com/meshnode/meshnode/internal/core/net/mesh/region"
-	"github.com/meshnode/meshnode/internal/core/net/rpc"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/scheduler"
 )
@@ -22,15 +20,14 @@ const (
 	borrowEvery = time.Second
 	// loanTerm is how long a borrowed worker gets offers after it was lent, or last claimed a task.
 	loanTerm = 10 * time.Second
-	// maxBorrowed bounds the borrowed workers, each of which costs a connection.
-	maxBorrowed = 16
 )
 
 // borrowed is a worker from another region.
 type borrowed struct {
-	node      scheduler.Node
-	until     time.Time
-	connected bool // at some time
+	node       scheduler.Node
+	until      time.Time
+	connected  bool // at some time
+	hasClaimed bool // at some time
 }
 
 // loans tracks the borrowed workers. The loop owns it.
@@ -59,8 +56,10 @@ func (s *loans) current(now time.Time) []scheduler.Node {
 		n.NoWork = !c.HasRole(id, protocol.RoleWork)
 		n.NoStore = true
 		n.Guest = true
+		n.Trip = cmp.Or(c.RoundTrip(id), n.Trip)
 		nodes = append(nodes, n)
 	}
+	sorting.By(nodes, func(a, b scheduler.Node) int { return cmp.Compare(a.ID, b.ID) }) // so that views can be compared
 	return nodes
 }
 
@@ -69,7 +68,7 @@ func (s *loans) current(now time.Time) []scheduler.Node {
 func (s *loans) renew(now time.Time, from peer.ID, boot uint64) {
 	b := s.workers[from]
 	if b == nil || b.node.Boot != boot {
-		if len(s.workers) >= 2*maxBorrowed {
+		if len(s.workers) >= protocol.MaxBorrowed {
 			return
 		}
 		b = &borrowed{node: scheduler.Node{ID: from, Boot: boot}}
@@ -78,12 +77,13 @@ func (s *loans) renew(now time.Time, from peer.ID, boot uint64) {
 	}
 	b.until = now.Add(loanTerm)
 	b.connected = true
+	b.hasClaimed = true
 }
 
 // borrow asks other regions for workers if tasks are waiting that no local node has room for.
 func (s *loans) borrow(now time.Time) {
 	l := s.loop
-	if s.asking || now.Sub(s.checked) < borrowEvery || len(s.workers) >= maxBorrowed {
+	if s.asking || now.Sub(s.checked) < borrowEvery {
 		return
 	}
 	s.checked = now
@@ -104,52 +104,29 @@ func (s *loans) borrow(now time.Time) {
 	}
 	isCapable := func(n scheduler.Node) bool { return n.Can(q.Needs) == "" && !n.Paused }
 	q.Busy = !slices.ContainsFunc(l.Cluster.Nodes(), isCapable) // the tasks have no queue to wait in here
+	for id, b := range s.workers {
+		mayHoldTicket := q.Busy && !b.hasClaimed // it must be lent again, or its loan would end
+		if !mayHoldTicket {
+			q.Except = append(q.Except, id)
+		}
+	}
 	l.background(func(ctx context.Context) func(time.Time) {
-		lent := l.requestLoans(ctx, q)
+		lent := borrow.Workers(ctx, l.Cluster, q)
 		return func(now time.Time) { s.accept(now, lent) }
 	})
 }
 
-func (s *loans) accept(now time.Time, lent []protocol.Lent) {
+func (s *loans) accept(now time.Time, lent []scheduler.Node) {
 	s.asking = false
-	for _, w := range lent {
-		if len(s.workers) >= maxBorrowed && s.workers[w.Peer] == nil {
-			break
+	for _, n := range lent {
+		if len(s.workers) < protocol.MaxBorrowed || s.workers[n.ID] != nil {
+			s.workers[n.ID] = &borrowed{node: n, until: now.Add(loanTerm)}
 		}
-		s.workers[w.Peer] = &borrowed{node: scheduler.Node{ID: w.Peer, Boot: w.Boot, Slots: w.Slots, Load: w.Load, Has: w.Has}, until: now.Add(loanTerm)}
 	}
 	if len(lent) > 0 {
 		s.loop.Logger.Info("borrowed workers from other regions", "nodes", len(lent))
 		s.loop.refresh(now)
 	}
-}
-
-// requestLoans asks regions for workers, those with the most free slots first, until it has enough.
-func (d *deps) requestLoans(ctx context.Context, q protocol.Lend) []protocol.Lent {
-	regions, contacts := d.Cluster.Regions(), d.Cluster.RegionContacts()
-	sorting.StableBy(regions, func(a, b region.Info) int { return cmp.Compare(b.Free, a.Free) })
-	var out []protocol.Lent
-	for _, r := range regions {
-		if r.Own || q.Slots <= 0 || len(out) >= maxBorrowed {
-			continue
-		}
-		a, err := cluster.AskAny(ctx, d.Cluster, contacts[r.Name], protocol.LendCall, &q, rpc.CallWait)
-		if err != nil || len(a.Lent) == 0 {
-			continue
-		}
-		if _, err := d.Cluster.FetchRegion(ctx, r.Name); err != nil { // for their addresses
-			continue
-		}
-		for _, w := range a.Lent {
-			lent := scheduler.Node{ID: w.Peer, Has: w.Has} // an earlier release ignores some needs
-			if d.Cluster.RegionOf(w.Peer) == r.Name && lent.Can(q.Needs) == "" {
-				d.Cluster.SetCapabilities(w.Peer, w.Boot, w.Has)
-				q.Slots -= max(0, w.Slots-w.Load) // the next region may have room
-				out = append(out, w)
-			}
-		}
-	}
-	return out
 }
 
 // lend answers another region's request for workers.

@@ -302,6 +302,24 @@ func (l *loop) checkDisk(now time.Time) {
 	}
 }
 
+// No task is placed by where less than smallInput is stored. Such a job needs holders only as hints, so its coordinator
+// waits about smallInputRest longer before it asks all nodes again.
+const (
+	smallInput     = 64 << 10
+	smallInputRest = 2 * time.Minute
+)
+
+// drawLocateRest varies smallInputRest, so that the coordinators of jobs that began together do not ask in step.
+func drawLocateRest() time.Duration { return smallInputRest/2 + rand.N(smallInputRest) }
+
+// setSources records the holders of a job's inputs. If the inputs are small, that stays valid until the given time.
+func (j *job) setSources(sources []peer.ID, until time.Time) {
+	j.coordinator.SetSources(sources)
+	if m := j.plan.Manifest; len(sources) > 0 && len(m.Stored) == 0 && m.Bytes < smallInput {
+		j.located = until
+	}
+}
+
 // locateInputs finds the nodes that hold all inputs of each job. It uses one query, because many
 // open jobs may read the same inputs.
 func (l *loop) locateInputs(now time.Time, jobs []*job) {
@@ -321,9 +339,10 @@ func (l *loop) locateInputs(now time.Time, jobs []*job) {
 	roots := slices.Compact(slices.Sorted(slices.Values(slices.Concat(inputs...))))
 	l.background(func(ctx context.Context) func(time.Time) {
 		holders := l.Replicas.Find(ctx, replica.Query{Roots: roots})
-		return func(time.Time) {
+		return func(now time.Time) {
+			rest := drawLocateRest() // the same for all, so that they still share a query
 			for i, j := range jobs {
-				j.coordinator.SetSources(holders.OfAll(inputs[i]))
+				j.setSources(holders.OfAll(inputs[i]), now.Add(rest))
 			}
 		}
 	})

@@ -61,7 +61,8 @@ func newHost(cfg Config, id *auth.Identity, t *traffic, exits *exitLog, g *auth.
 	if cfg.counting != nil {
 		resources = cfg.counting(resources)
 	}
-	conns, err := connmgr.NewConnManager(cfg.RegionLimit+spareConns, cfg.RegionLimit+2*spareConns, connmgr.WithGracePeriod(time.Minute))
+	needed := cfg.RegionLimit + protocol.MaxBorrowed
+	conns, err := connmgr.NewConnManager(needed+spareConns, needed+2*spareConns, connmgr.WithGracePeriod(time.Minute))
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("making the host: %w", err), resources.Close())
 	}
@@ -133,9 +134,10 @@ func chooseTransport(cfg Config, spare *nat.SparePorts) tcphost.Transport {
 // connections, one new one every 5 s) would refuse most members behind one NAT.
 func newResources(region int) (network.ResourceManager, error) {
 	conns := rcmgr.LimitVal(region + 4*spareConns)
+	total := 2*conns + protocol.MaxBorrowed
 	limits := rcmgr.PartialLimitConfig{
 		System: rcmgr.ResourceLimits{
-			Conns: 2 * conns, ConnsInbound: 2 * conns, ConnsOutbound: 2 * conns, FD: 2 * conns,
+			Conns: total, ConnsInbound: total, ConnsOutbound: total, FD: total,
 			Streams: maxStreams, StreamsInbound: maxStreams, StreamsOutbound: maxStreams, Memory: maxMemory,
 		},
 		Transient: rcmgr.ResourceLimits{

@@ -39,7 +39,7 @@ func startHosts(t *testing.T, members int) (hosts []*Host, mesh *clustertest.Mes
 
 // where calls the function in a session that spec modifies, and returns the node that answered.
 func where(ctx context.Context, h *Host, spec api.CallSpec) ([]string, error) {
-	m := &mapfunc.Mesh{Group: h.cfg.Group, CheckAncestors: h.CheckAncestors, Open: func(ctx context.Context, base api.CallSpec, to calls.Listener) (*calls.Session, error) {
+	m := &mapfunc.Mesh{Group: h.cfg.Group, CheckAncestors: h.CheckAncestors, RemoteSlots: h.RemoteSlots, Open: func(ctx context.Context, base api.CallSpec, to calls.Listener) (*calls.Session, error) {
 		spec.Func = base.Func
 		return h.Open(ctx, spec, to)
 	}}

@@ -33,6 +33,16 @@ import (
 // Open opens a session, which lasts until ctx is canceled or the session is closed. It fails with
 // api.ErrInput and api.ErrNoCapableNode.
 func (h *Host) Open(ctx context.Context, spec api.CallSpec, to calls.Listener) (*calls.Session, error) {
+	return h.checkAndOpen(ctx, spec, false, to)
+}
+
+// OpenMap is Open for a map, which borrows nodes of other regions as a job does. One that is itself a subtask does not,
+// because a recursion has thousands of them.
+func (h *Host) OpenMap(ctx context.Context, spec api.CallSpec, to calls.Listener) (*calls.Session, error) {
+	return h.checkAndOpen(ctx, spec, scope.Of(ctx).Depth == 0, to)
+}
+
+func (h *Host) checkAndOpen(ctx context.Context, spec api.CallSpec, anyRegion bool, to calls.Listener) (*calls.Session, error) {
 	switch err := cmp.Or(ctx.Err(), h.cfg.Group.Err()); {
 	case err != nil:
 		return nil, fmt.Errorf("opening a session of calls: %w", err)
@@ -56,7 +66,7 @@ func (h *Host) Open(ctx context.Context, spec api.CallSpec, to calls.Listener) (
 		return nil, err
 	}
 	hold := h.cfg.Store.Hold() // keeps the files while other nodes may fetch them
-	s, err := h.open(ctx, hold, spec, to)
+	s, err := h.open(ctx, hold, spec, anyRegion, to)
 	if err != nil {
 		hold.Release()
 		return nil, err
@@ -76,7 +86,7 @@ func (h *Host) Open(ctx context.Context, spec api.CallSpec, to calls.Listener) (
 	return s, nil
 }
 
-func (h *Host) open(ctx context.Context, hold *storage.Hold, spec api.CallSpec, to calls.Listener) (*calls.Session, error) {
+func (h *Host) open(ctx context.Context, hold *storage.Hold, spec api.CallSpec, anyRegion bool, to calls.Listener) (*calls.Session, error) {
 	inside, err := h.callerSlot(spec.Inside)
 	if err != nil {
 		return nil, err
@@ -110,9 +120,13 @@ func (h *Host) open(ctx context.Context, hold *storage.Hold, spec api.CallSpec, 
 		h.cfg.Cluster.RefreshUsage(ctx)
 	}
 	parent := scope.Of(ctx)
-	s, err := calls.Open(ctx, calls.Options{Program: *program, Confinement: confinement, Reserve: spec.Reserve, Workers: spec.Workers,
+	o := calls.Options{Program: *program, Confinement: confinement, Reserve: spec.Reserve, Workers: spec.Workers,
 		Now: spec.Process, Borrow: spec.Inside == insideTask, Once: spec.Once, Secrets: secrets,
-		Depth: parent.Depth, Family: parent.Family}, m, to)
+		Depth: parent.Depth, Family: parent.Family}
+	if anyRegion && spec.Node == "" {
+		o.Extend = m.borrow
+	}
+	s, err := calls.Open(ctx, o, m, to)
 	if errors.Is(err, calls.ErrNoNodes) {
 		err = h.cfg.Cluster.ExplainBuilds(err, m.needs.Funcs)
 	}
@@ -191,6 +205,7 @@ type sessionMesh struct {
 	needs   protocol.Needs
 	leases  bool         // a worker needs more than one slot
 	inside  *engine.Slot // the caller's own slot, or nil
+	loans   loans
 }
 
 // Places implements calls.Mesh. This node comes first.
@@ -235,7 +250,7 @@ func (m *sessionMesh) Places() ([]calls.Node, error) {
 			out = append(out, place)
 		}
 	}
-	if len(out) > 0 {
+	if out = append(out, m.borrowedPlaces()...); len(out) > 0 {
 		return out, nil
 	}
 	if largest := scheduler.LargestOffer(nodes, m.needs); largest != "" {
@@ -254,7 +269,9 @@ func (m *sessionMesh) acceptsCalls(id peer.ID) bool {
 func (m *sessionMesh) Changed() <-chan struct{} { return m.cluster.Changed() }
 
 // Suspected implements calls.Mesh.
-func (m *sessionMesh) Suspected(id peer.ID) bool { return m.cluster.Gone(id) }
+func (m *sessionMesh) Suspected(id peer.ID) bool {
+	return m.cluster.Gone(id) || m.cluster.IsRemote(id) && m.isCutOff(m.cluster.RegionOf(id))
+}
 
 // Expect implements calls.Mesh.
 func (m *sessionMesh) Expect(id peer.ID) {

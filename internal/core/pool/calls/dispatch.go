@@ -187,6 +187,7 @@ func (s *Session) rebalance(now time.Time) {
 	s.hedge()
 	s.relocate(now)
 	s.dismissIdle()
+	s.extend(now)
 	// Calls must not stay queued behind a slow call, even if no other worker is idle yet: the
 	// session starts workers only for calls in its own queue, and the slow call may be waiting for
 	// one of them, as at a barrier.

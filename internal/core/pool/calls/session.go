@@ -63,6 +63,9 @@ type Options struct {
 	// Depth and Family are those of protocol.Engage. The default Family is the session itself.
 	Depth  int
 	Family uint64
+	// Extend, if set, is called when calls wait for want of workers. It may add nodes with that many slots to
+	// Mesh.Places. It is called in a goroutine of its own, once at a time.
+	Extend func(ctx context.Context, slots int)
 
 	Confinement protocol.Confinement
 	Secrets     []protocol.Secret // for the workers' environment
@@ -122,6 +125,7 @@ type Session struct {
 	lastWorkerID  uint64        // number of workers ever started
 	memory        int64         // bytes that new workers reserve, because a node ran out of memory
 	places        []Node
+	shortage      shortage
 	failed        map[peer.ID]*nodeFailures
 	noNodesSince  time.Time // since when no node has been available
 	nodesPaused   bool      // a paused node could run workers

@@ -397,8 +397,10 @@ func (s *Session) watch(changed <-chan struct{}, why error) {
 				s.rebalance(now)
 				s.failIfNoNodes(now, why)
 			}
+			hasExtended := s.shortage.hasExtended
+			s.shortage.hasExtended = false
 			s.mu.Unlock()
-			if now.Sub(began) > loadRefreshInterval {
+			if hasExtended || now.Sub(began) > loadRefreshInterval {
 				return
 			}
 		}

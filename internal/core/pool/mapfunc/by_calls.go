@@ -49,6 +49,9 @@ func (m *mapping[In, Out]) byCalls(ctx context.Context) error {
 		return err
 	}
 	c := &caller[In, Out]{sender: Sender[In, Out]{Client: client, Format: m.o.Format, Limit: m.o.Limit}, changed: make(chan struct{}, 1)}
+	if scope.Of(ctx).Depth == 0 {
+		c.sender.Remote = m.mesh.RemoteSlots()
+	}
 	sending, stopSending := context.WithCancel(ctx)
 	defer c.senders.Wait()
 	defer client.Close()

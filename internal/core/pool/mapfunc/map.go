@@ -29,6 +29,7 @@ const DefaultTries = 3
 type Mesh struct {
 	Resolve        func(name string) (string, error)
 	Open           func(context.Context, api.CallSpec, calls.Listener) (*calls.Session, error)
+	RemoteSlots    func() int // that a session may borrow
 	CheckAncestors func(ctx context.Context, name string, reserve protocol.Require) error
 	Submit         func(context.Context, api.JobSpec, api.Progress) (protocol.CID, error)
 	Jobs           *client.Client

@@ -37,13 +37,18 @@ type Sender[In, Out any] struct {
 	Client *calls.Client
 	Format value.Format
 	Limit  time.Duration // for each item
+	Remote int           // the slots that the session may borrow
 
 	fitting atomic.Int64 // the number of items that are expected to fit in a call, or 0
 }
 
+// maxRemoteFactor bounds how much smaller the calls of a map get for the sake of other regions, which it may never need.
+const maxRemoteFactor = 4
+
 // Chunk returns how many of all the items of a map should be sent together.
 func (s *Sender[In, Out]) Chunk(items int) int {
 	workers, _ := s.Client.Capacity()
+	workers += min(s.Remote, maxRemoteFactor*workers)
 	return min(maxCallItems, max(1, items/(callsPerWorker*max(1, workers))))
 }
 

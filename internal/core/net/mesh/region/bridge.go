@@ -188,6 +188,7 @@ type newsWatch struct {
 func (w *newsWatch) observe(regions []Info, now time.Time) (stirred bool) {
 	for i := range regions {
 		regions[i].Heard = time.Time{}
+		regions[i].Answered = time.Time{}
 	}
 	if slices.Equal(regions, w.regions) {
 		return false

@@ -34,6 +34,8 @@ type Info struct {
 	Slots   int       // the total of the live members' slots
 	Free    int       // slots without a running or queued task
 	Heard   time.Time // when a member of the region last summarized it; zero if never
+	// Answered is when the region last sent its members, while it is watched; otherwise it is zero.
+	Answered time.Time
 }
 
 // summary describes a region. Any member of the region can write one, and others may forward it.

@@ -126,7 +126,11 @@ func (b *Bridge) Regions() []Info {
 	s, now := summary{Region: b.dir.own}, time.Now()
 	b.local.census(&s)
 	own := Info{Name: s.Region, Own: true, Members: s.Members, Slots: s.Slots, Free: s.Free, Heard: now}
-	return append([]Info{own}, b.dir.Infos(now)...)
+	others := b.dir.Infos(now)
+	for i := range others {
+		others[i].Answered = b.lastAnswer(others[i].Name)
+	}
+	return append([]Info{own}, others...)
 }
 
 // FetchChains asks the member by for the certificates of ids, and stores the valid ones.

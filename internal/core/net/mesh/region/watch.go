@@ -17,10 +17,11 @@ import (
 // watchedRegion caches another region's members while they are needed here, because one of that
 // region's jobs runs here or is being queried.
 type watchedRegion struct {
-	until   time.Time // when the watch expires
-	digest  uint64
-	members []memberInfo
-	got     bool
+	until    time.Time // when the watch expires
+	digest   uint64
+	members  []memberInfo
+	got      bool
+	answered time.Time
 }
 
 // ErrNoRegion is returned if a region is unknown or none of its members answers.
@@ -106,11 +107,22 @@ func (b *Bridge) cache(region string, resp *membersResponse) {
 	}
 	if w != nil {
 		w.got = true
+		w.answered = time.Now()
 	}
 	b.mu.Unlock()
 	if fresh {
 		b.local.View.Notify()
 	}
+}
+
+// lastAnswer returns when a watched region last sent its members, or the zero time.
+func (b *Bridge) lastAnswer(region string) time.Time {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if w := b.watched[region]; w != nil {
+		return w.answered
+	}
+	return time.Time{}
 }
 
 // Gone reports whether a watched region lists p as no longer alive.
