@@ -304,7 +304,8 @@ type Lend struct {
 
 // Bounded implements Question.
 func (l Lend) Bounded() bool {
-	return l.Slots > 0 && l.Slots <= MaxTasks && l.Needs.Bounded() && peersBounded(l.Except, MaxRegionMembers)
+	areSlotsBounded := l.Slots > 0 && l.Slots <= MaxTasks
+	return areSlotsBounded && l.Needs.Bounded() && peersBounded(l.Except, MaxRegionMembers)
 }
 
 // LendAnswer is the response to Lend.

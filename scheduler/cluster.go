@@ -172,7 +172,10 @@ func (cl *cluster) findAble(stage int) []Node {
 	needs, onlyCombines := NeedsOf(cl.plan.Manifest, stage), len(cl.plan.Manifest.Stages[stage].Steps) == 0
 	isUnable := func(n Node) bool {
 		inWrongRegion := n.Guest && onlyCombines
-		return inWrongRegion || n.Paused || cl.cannotRead(&n) || n.Can(needs) != ""
+		if inWrongRegion || n.Paused {
+			return true
+		}
+		return cl.cannotRead(&n) || n.Can(needs) != ""
 	}
 	if !slices.ContainsFunc(cl.live, isUnable) { // thousands of waiting jobs would each keep a copy
 		return slices.Clip(cl.live)

@@ -59,7 +59,7 @@ func (r roomRule) keepsPlace(n *Node) bool {
 }
 
 // window returns how many ready tasks of a stage are worth listing for the next offer. If any will do, that is as many as
-// the nodes that can be asked have room for, which is none at most ticks of a large job.
+// the nodes that can be asked have room for. At most ticks of a large job, they are all full.
 func (sel *selector) window(now time.Time, stage int) int {
 	rule, live := sel.roomRule(stage), sel.cluster.live
 	if rule.script || rule.reserves { // as many nodes hold room as tasks wait

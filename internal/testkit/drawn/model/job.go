@@ -142,7 +142,8 @@ func (j *Job) fits(n *Node) bool {
 	return hasRoom && isChosen && hasFeature
 }
 
-// workers returns the members that could run a job. Ranks, maps and each --on stay in their region.
+// workers returns the members on which a job can count. Ranks and each --on stay in their region. A map may borrow
+// others, but fails without a worker in its own.
 func (m *Mesh) workers(j *Job) []*Node {
 	isEachOn := j.Kind() == story.Each && j.Op.Has(story.On)
 	staysNear := j.ranks() > 1 || j.Kind() == story.Map || isEachOn
