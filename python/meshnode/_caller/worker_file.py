@@ -9,7 +9,6 @@ import io
 import marshal
 import os
 import sys
-import zipfile
 from pathlib import Path
 
 from .._system.machine import writable_cache
@@ -60,14 +59,19 @@ def _sources() -> list[tuple[str, str]]:
 
 
 def _archive(sources: list[tuple[str, str]]) -> bytes:
-    """Returns the archive. It has bytecode for a fast start, and sources for tracebacks."""
+    """Returns the archive. It has bytecode for a fast start, and sources for tracebacks.
+
+    It is compressed, because the node reads and hashes it for every pool and job.
+    """
+    import zipfile
+
     out = io.BytesIO()
-    with zipfile.ZipFile(out, "w", zipfile.ZIP_DEFLATED) as archive:
+    with zipfile.ZipFile(out, "w") as archive:
         for name, path in sources:
             data = _read(path)
             if name == "meshnode/_worker/main.py":
                 name = "__main__.py"
             else:
-                archive.writestr(zipfile.ZipInfo(name + "c", DATE), _bytecode(name, data))
-            archive.writestr(zipfile.ZipInfo(name, DATE), data)
+                archive.writestr(zipfile.ZipInfo(name + "c", DATE), _bytecode(name, data), zipfile.ZIP_DEFLATED)
+            archive.writestr(zipfile.ZipInfo(name, DATE), data, zipfile.ZIP_DEFLATED)
     return out.getvalue()

@@ -5,7 +5,6 @@ The rule is the node's; see docs/reference/job-names.md.
 
 from __future__ import annotations
 
-import difflib
 import urllib.parse
 from typing import NamedTuple
 
@@ -98,6 +97,8 @@ def _has_trusted_role(member: str) -> bool:
 
 
 def _unknown(text: str, reason: str = "") -> UnknownJobError:
+    import difflib  # imported late, since every query and job would wait for it
+
     names = {job["name"] for job in api.call(f"/v1/jobs?limit={_SUGGESTED_AMONG}") if job.get("items")}
     if reason and text in names:  # the node has refused another member's job, and says how to name it
         return UnknownJobError(reason)

@@ -1,6 +1,6 @@
 # The entry point of worker.pyz. It must parse on any Python 3, to report a version mismatch.
+import gc
 import os
-import shutil
 import sys
 
 RESTARTED = "restarted"  # as in _wire.frames
@@ -9,6 +9,8 @@ wanted = sys.argv[1]
 found = "%d.%d" % sys.version_info[:2]
 problem = ""
 if found != wanted:
+    import shutil
+
     other = shutil.which("python" + wanted)
     if other and "MESHNODE_WORKER" not in os.environ:
         os.environ["MESHNODE_WORKER"] = "1"  # prevents a loop if that interpreter is mislabeled
@@ -31,4 +33,7 @@ if "MESHNODE_ENTRY" in os.environ:
     os.environ.pop("MESHNODE_WORKER", None)
 
 # A job's task names the module to run in place of a pool worker.
-__import__(os.environ.pop("MESHNODE_ENTRY", "meshnode._worker.loop"), fromlist=["work"]).work()
+gc.disable()  # imports create many objects and no garbage
+entry = __import__(os.environ.pop("MESHNODE_ENTRY", "meshnode._worker.loop"), fromlist=["work"])
+gc.enable()
+entry.work()
