@@ -205,7 +205,12 @@ func JobID(doc []byte) CID { return NewCID(CodecDagCBOR, doc) }
 
 // OpenManifest decodes a signed manifest and verifies its signature and bounds, or returns
 // ErrManifest.
-func OpenManifest(doc []byte) (*Manifest, error) {
+func OpenManifest(doc []byte) (*Manifest, error) { return openManifest(doc, true) }
+
+// ReadManifest is like OpenManifest for a manifest that has been verified before. It ignores the signature.
+func ReadManifest(doc []byte) (*Manifest, error) { return openManifest(doc, false) }
+
+func openManifest(doc []byte, mustVerify bool) (*Manifest, error) {
 	if len(doc) > MaxManifest {
 		return nil, fmt.Errorf("%w: %d bytes", ErrManifest, len(doc))
 	}
@@ -214,7 +219,7 @@ func OpenManifest(doc []byte) (*Manifest, error) {
 		return nil, fmt.Errorf("%w: %w", ErrManifest, err)
 	}
 	m, err := readManifest(signed.Body)
-	if err == nil {
+	if err == nil && mustVerify {
 		err = verify(domainManifest, signed, m.Submitter)
 	}
 	if err == nil {

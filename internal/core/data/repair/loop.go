@@ -37,6 +37,10 @@ const (
 	// repair leaves most of the disk and the network to jobs.
 	restFactor = 3
 	maxRest    = 10 * time.Second
+	// Each job that arrives wakes the lanes, which then read the whole queue. After a reading that took t and found
+	// nothing due, a lane ignores that for readRestFactor*t, but at most for maxReadRest.
+	readRestFactor = 200
+	maxReadRest    = 250 * time.Millisecond
 	// Repair begins when all storing members are online, but at least minWarmUp and at most
 	// maxWarmUp after the start. Until then, the nodes of a mesh that is starting are still finding
 	// each other.
@@ -222,15 +226,18 @@ func (l *Loop) warmUp(ctx context.Context) bool {
 func (l *Loop) lane(ctx context.Context, priority scheduler.RepairPriority) {
 	for ctx.Err() == nil {
 		var keys []string
-		var idle time.Duration
+		var idle, took time.Duration
 		l.read(func(now time.Time, m *scheduler.Repair) {
 			keys = m.Next(now, priority, maxGroups)
 			if len(keys) == 0 { // Wake reads the whole queue
 				idle = m.Wake(priority).Sub(now)
 			}
+			took = time.Since(now)
 		})
 		if len(keys) == 0 {
-			lifetime.Rest(ctx, idle, l.wake[priority])
+			pause := min(readRestFactor*took, maxReadRest)
+			lifetime.Sleep(ctx, pause)
+			lifetime.Rest(ctx, idle-pause, l.wake[priority])
 			continue
 		}
 		began := time.Now()

@@ -192,6 +192,8 @@ func (e *Engine) Vouched(ctx context.Context, id protocol.CID, results []protoco
 
 // HasEnded implements replica.Ledgers.
 func (e *Engine) HasEnded(ctx context.Context, id protocol.CID) bool {
-	s := e.Summary(ctx, id)
-	return s != nil && (s.End != protocol.Final || s.Outcome != nil)
+	if entry, isArchived := e.archive.Lookup(id); isArchived {
+		return entry.IsWhole
+	}
+	return e.Summary(ctx, id).IsWhole()
 }

@@ -27,6 +27,9 @@ func (e *Engine) Summary(ctx context.Context, id protocol.CID) (s *ledger.Summar
 	return s
 }
 
+// Archived returns what the archive knows about an ended job without reading the disk.
+func (e *Engine) Archived(id protocol.CID) (ledger.Entry, bool) { return e.archive.Lookup(id) }
+
 // State returns this node's view of a job, or nil if it does not know the job.
 func (e *Engine) State(ctx context.Context, id protocol.CID) (st *protocol.JobState) {
 	e.loop.Do(ctx, func(now time.Time) { st = e.loop.stateOf(now, id) })

@@ -35,6 +35,9 @@ type Summary struct {
 // Removed reports whether the job was removed. The summary may be nil.
 func (s *Summary) Removed() bool { return s != nil && s.State.Removal != nil }
 
+// IsWhole reports whether the job's ledger on this node describes how it ended. The summary may be nil.
+func (s *Summary) IsWhole() bool { return s != nil && (s.End != protocol.Final || s.Outcome != nil) }
+
 // Entry is the part of a summary that an Archive keeps in memory.
 type Entry struct {
 	protocol.JobBrief // Started is when the job was committed or, if that is unknown, created
@@ -44,6 +47,8 @@ type Entry struct {
 	Copies    int // that the job requested
 	Version   protocol.Digest
 	Voidable  bool // see protocol.JobState
+	IsWhole   bool // see Summary.IsWhole
+	IsEmptied bool // the job was removed or freed, so it keeps no data
 }
 
 // Archive stores the summaries of ended jobs, and their histories for "job explain".
@@ -69,6 +74,8 @@ func OpenArchive(store *storage.Store) (*Archive, error) {
 func (s *Summary) entry() *Entry {
 	e := &Entry{JobBrief: s.State.Brief(), KeepUntil: s.KeepUntil, Region: s.State.Region, Copies: s.State.Wanted}
 	e.Voidable = s.State.Voidable
+	e.IsWhole = s.IsWhole()
+	e.IsEmptied = s.Removed() || s.State.Freed
 	if e.Version = s.Version; e.Version == (protocol.Digest{}) { // differs from the versions of other ends
 		e.Version = sha256.Sum256([]byte(string(s.End) + string(s.State.Root)))
 	}

@@ -28,6 +28,8 @@ const (
 	factKind    = "fact"
 	reportKind  = "report"  // receipts that share a signature
 	receiptKind = "receipt" // a single receipt, in store formats 1 and 2
+
+	receiptKindsPrefix = "re" // of the last two
 )
 
 // Store reads and writes ledgers.
@@ -136,13 +138,17 @@ func (s *Store) Load(ctx context.Context, job protocol.CID) (Batch, error) {
 
 // Receipts returns a receipt for each result of a job that has one on disk.
 func (s *Store) Receipts(ctx context.Context, job protocol.CID) map[protocol.CID]protocol.SignedReceipt {
-	b, err := s.Read(ctx, job)
+	out := map[protocol.CID]protocol.SignedReceipt{}
+	err := s.store.ListMeta(jobPrefix(job)+receiptKindsPrefix, func(key string, value []byte) error {
+		signed := decodeReceipts(key, value)
+		receipts, _ := protocol.ReadReceipts(signed) // a damaged record is skipped
+		for i, r := range receipts {
+			out[r.Result] = signed[i]
+		}
+		return ctx.Err()
+	})
 	if err != nil && ctx.Err() == nil {
 		s.log.Warn("failed to read receipts", "job", job, "error", err)
-	}
-	out := make(map[protocol.CID]protocol.SignedReceipt, len(b.Receipts))
-	for _, r := range b.Receipts {
-		out[r.Body.Result] = r.Signed
 	}
 	return out
 }

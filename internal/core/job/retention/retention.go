@@ -25,6 +25,7 @@ import (
 type Engine interface {
 	IDs() ([]protocol.CID, error)
 	Summary(ctx context.Context, job protocol.CID) *ledger.Summary
+	Archived(job protocol.CID) (ledger.Entry, bool)
 	SyncLedger(ctx context.Context, job protocol.CID)
 	ApplyRemoval(ctx context.Context, job protocol.CID, fact protocol.Signed) error
 }
@@ -50,7 +51,11 @@ func (p *Policy) manifest(ctx context.Context, job protocol.CID) *protocol.Manif
 	if err != nil {
 		return nil
 	}
-	m, err := protocol.OpenManifest(doc)
+	open := protocol.OpenManifest
+	if _, isArchived := p.Archived(job); isArchived { // it was verified when the job was loaded
+		open = protocol.ReadManifest
+	}
+	m, err := open(doc)
 	if err != nil {
 		return nil
 	}

@@ -62,7 +62,16 @@ func (k *Dialer) attempt(ctx context.Context, p peer.ID) {
 	if c.failed && c.inOutage(time.Now()) {
 		c.wait = min(c.wait, outageRetryDelay)
 	}
-	c.next = time.Now().Add(c.wait/2 + rand.N(c.wait/2+1))
+	c.next = k.nextAttempt(time.Now(), c.wait)
+}
+
+// nextAttempt returns a random time within wait.
+func (k *Dialer) nextAttempt(now time.Time, wait time.Duration) time.Time {
+	next := now.Add(wait/2 + rand.N(wait/2+1))
+	if wait < minBatchedDelay {
+		return next
+	}
+	return k.epoch.Add(next.Sub(k.epoch).Truncate(batchEvery))
 }
 
 // introduce gets a connected peer into the failure detector's list.

@@ -75,6 +75,10 @@ const (
 	// A peer that has been absent for departedAfter has probably left permanently. It is dialed every departedRetryDelay.
 	departedAfter      = 7 * 24 * time.Hour
 	departedRetryDelay = time.Hour
+	// Dials that wait for at least minBatchedDelay begin together, every batchEvery. Waking up and planning cost an
+	// idle node more than a dial does.
+	minBatchedDelay = 20 * time.Second
+	batchEvery      = 5 * time.Second
 )
 
 // Dialer keeps this node connected to every member of its region. It redials forever, and
@@ -87,6 +91,7 @@ type Dialer struct {
 	dials  dialLog
 	wake   chan struct{}
 	checks *lifetime.Group // the goroutines of checkOlder
+	epoch  time.Time       // when the first batch of dials was due
 
 	mu           sync.Mutex
 	targets      map[peer.ID]*target
@@ -133,6 +138,7 @@ type Syncer interface {
 func New(cfg Config) *Dialer {
 	k := &Dialer{cfg: cfg, self: cfg.Host.ID(), net: cfg.Host.Network(), wake: make(chan struct{}, 1), targets: map[peer.ID]*target{}}
 	k.checks = lifetime.NewGroup()
+	k.epoch = time.Now()
 	if cfg.Joining {
 		k.lastWarning = time.Now()
 	}

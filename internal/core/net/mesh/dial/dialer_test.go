@@ -183,6 +183,22 @@ func TestAbsentPeersAreDialedLessOften(t *testing.T) {
 	}
 }
 
+func TestLongDelaysEndTogether(t *testing.T) {
+	k := &Dialer{epoch: time.Now()}
+	times := map[time.Time]bool{}
+	for i := range 100 {
+		now := k.epoch.Add(time.Duration(i) * time.Millisecond)
+		next := k.nextAttempt(now, time.Minute)
+		if delay := next.Sub(now); delay < time.Minute/2-batchEvery || delay > time.Minute {
+			t.Errorf("the delay is %s, want 25 to 60 seconds", delay)
+		}
+		times[next] = true
+	}
+	if len(times) > 7 {
+		t.Errorf("100 dials begin at %d different times, want at most 7", len(times))
+	}
+}
+
 func TestIPv4IsDialedFirst(t *testing.T) {
 	const v4, v6 = "/ip4/45.10.0.1/tcp/1", "/ip6/2a00::1/tcp/1"
 	relayed := v4 + "/p2p/" + meshtest.NewID(t).String() + "/p2p-circuit"
