@@ -14,14 +14,14 @@ var scaleTasks = flag.Int("scale-tasks", 25_000, "the size of the largest job th
 // TestScale prints the figures of docs/design/scale.md. Each run must also pass the checkers, and
 // keep the slots at least half busy.
 func TestScale(t *testing.T) {
-	needs.Time(t, "it simulates up to 256 nodes")
+	needs.Time(t, "it simulates up to 2,000 nodes")
 	for _, c := range []struct {
 		nodes, tasks int
 		mean         time.Duration
 	}{
 		{4, 320, time.Second}, {16, 1280, time.Second}, {64, 5120, time.Second}, {256, 20_480, time.Second},
 		{4, 320, 100 * time.Millisecond}, {16, 1280, 100 * time.Millisecond}, {64, 5120, 100 * time.Millisecond}, {256, 20_480, 100 * time.Millisecond},
-		{256, 100_000, time.Second}, {256, 100_000, 100 * time.Millisecond},
+		{256, 100_000, time.Second}, {256, 100_000, 100 * time.Millisecond}, {2000, 40_000, 10 * time.Second},
 	} {
 		if c.tasks > *scaleTasks {
 			t.Logf("%d nodes, %d tasks of %v: left out; raise -scale-tasks to run it", c.nodes, c.tasks, c.mean)
@@ -29,7 +29,7 @@ func TestScale(t *testing.T) {
 		}
 		s := newSim(scenario{
 			seed: 1, class: "scale", size: c.nodes, m: simManifest(c.tasks, 0, false), taskTime: 2 * c.mean,
-			inline: true, bytes: 1, delay: time.Millisecond, ordered: true, limit: time.Hour,
+			inline: true, bytes: 1, delay: time.Millisecond, ordered: true, limit: time.Hour, region: 256,
 		})
 		if err := s.run(); err != nil {
 			t.Fatalf("%+v: %v", c, err)

@@ -17,6 +17,7 @@ type scenario struct {
 	m        *protocol.Manifest
 	size     int // nodes at the start
 	joiners  int
+	region   int           // if set, a worker sees only that many nodes, and the coordinators
 	taskTime time.Duration // the maximum, on a node of normal speed
 	inline   bool          // receipts carry their results
 	bytes    int64         // of a result

@@ -23,6 +23,7 @@ type simNode struct {
 	starts                   uint64 // the number of boots, which is also the boot ID
 	outdated                 bool   // its release cannot read the job
 	portable                 bool
+	coordinates              bool // at the start
 	hangs                    time.Time
 	awake                    time.Time             // when it started or last woke, by its own clock
 	slept                    time.Duration         // in total
@@ -184,6 +185,9 @@ func (n *simNode) look() {
 	s := n.s
 	n.view = nil
 	s.each(up, func(x *simNode) {
+		if !s.knows(n, x) {
+			return
+		}
 		seen := s.net.side[x.id] == s.net.side[n.id] && (s.blind || !x.hung())
 		if s.randomViews && s.now.Before(s.lastFault) {
 			seen = seen && s.rng.IntN(2) == 0

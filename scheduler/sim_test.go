@@ -77,6 +77,9 @@ func newSim(c scenario) *sim {
 		}
 		s.nodes[id], s.ids = n, append(s.ids, id)
 	}
+	for _, id := range Stewards(s.job, s.m.Copies, s.ids) {
+		s.nodes[id].coordinates = true
+	}
 	if c.whole {
 		s.life = newLife(s)
 	}
@@ -132,6 +135,14 @@ func (s *sim) each(match func(*simNode) bool, f func(*simNode)) {
 			f(n)
 		}
 	}
+}
+
+// knows reports whether a node would see another without faults.
+func (s *sim) knows(n, other *simNode) bool {
+	if s.region == 0 || n.coordinates || other.coordinates {
+		return true
+	}
+	return n.index/s.region == other.index/s.region
 }
 
 func up(n *simNode) bool { return n.up }
