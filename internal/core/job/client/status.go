@@ -73,6 +73,13 @@ func IsInconclusive(err error) bool {
 	return errors.As(err, &unknown) && unknown.answered < unknown.asked
 }
 
+// isUnanswered reports whether a job is unknown, and other nodes were asked but only this one has responded. An outage
+// looks like that until the failure detector notices it.
+func isUnanswered(err error) bool {
+	var unknown *unknownJobError
+	return errors.As(err, &unknown) && unknown.asked > 1 && unknown.answered <= 1
+}
+
 // Status is like State, but returns the public form.
 func (c *Client) Status(ctx context.Context, job protocol.CID) (api.JobStatus, error) {
 	s, err := c.State(ctx, job)

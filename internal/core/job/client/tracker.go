@@ -57,7 +57,7 @@ func (t *Tracker) Refresh(ctx context.Context) error {
 	case errors.Is(err, cause.ErrCutOff):
 		t.markCutOff()
 		t.unknownSince = time.Time{}
-	case wasSeen && IsInconclusive(err): // a slow node either answers later, or comes to count as offline
+	case wasSeen && IsInconclusive(err), isUnanswered(err): // a slow node either answers later, or comes to count as offline
 		t.unknownSince = time.Time{}
 	case !t.State.Job.Defined() && !IsInconclusive(err):
 		return err
