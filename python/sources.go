@@ -11,8 +11,8 @@ import "embed"
 // Sources holds the directory meshnode, except for what only Python programs use. The patterns name
 // files, because embedding a directory omits names that start with an underscore.
 //
-//go:embed meshnode/*.py meshnode/fsspec/*.py meshnode/spark/*.py meshnode/spark/sql/*.py
-//go:embed meshnode/_cache/*.py meshnode/_caller/*.py meshnode/_client/*.py meshnode/_files/*.py
+//go:embed meshnode/*.py meshnode/fsspec/*.py meshnode/spark/*.py
+//go:embed meshnode/_caller/*.py meshnode/_client/*.py meshnode/_files/*.py
 //go:embed meshnode/_jobs/*.py meshnode/_packages/*.py meshnode/_pickling/*.py meshnode/_sql/*.py
 //go:embed meshnode/_sync/*.py meshnode/_system/*.py meshnode/_wire/*.py meshnode/_worker/*.py
 var Sources embed.FS

@@ -16,7 +16,7 @@ from .._system.streams import replace_file
 
 _PACKAGE = Path(os.path.abspath(__file__)).parents[1]
 
-# A fixed timestamp makes an archive reproducible, which --memo relies on.
+# A fixed timestamp makes an archive reproducible with the same Python and zlib, which --memo relies on.
 DATE = (1980, 1, 1, 0, 0, 0)
 
 
@@ -69,9 +69,9 @@ def _archive(sources: list[tuple[str, str]]) -> bytes:
     with zipfile.ZipFile(out, "w") as archive:
         for name, path in sources:
             data = _read(path)
-            if name == "meshnode/_worker/main.py":
-                name = "__main__.py"
-            else:
-                archive.writestr(zipfile.ZipInfo(name + "c", DATE), _bytecode(name, data), zipfile.ZIP_DEFLATED)
+            if name == "meshnode/_worker/main.py":  # it must run on any Python, even one without zlib
+                archive.writestr(zipfile.ZipInfo("__main__.py", DATE), data)
+                continue
+            archive.writestr(zipfile.ZipInfo(name + "c", DATE), _bytecode(name, data), zipfile.ZIP_DEFLATED)
             archive.writestr(zipfile.ZipInfo(name, DATE), data, zipfile.ZIP_DEFLATED)
     return out.getvalue()
