@@ -2,7 +2,7 @@
 //
 // A seed gives a story (package story) whose jobs are written in a tiny language (package program). A player (package
 // play) performs it through a driver, and a model (package model) checks what the users see. This package chooses the
-// seeds, shrinks each story that fails, sets known failures apart, and counts the pairs of features that have met.
+// seeds, shrinks each story that fails, and counts the pairs of features that have met.
 //
 // It adds flags that begin with "drawn." to the test binary; CONTRIBUTING.md shows their use. [Suite.Run] plays several
 // stories at once, each in a process of its own.
@@ -13,7 +13,6 @@ import (
 	"errors"
 	"flag"
 	"fmt"
-	"io/fs"
 	"iter"
 	"os"
 	"path/filepath"
@@ -33,17 +32,9 @@ var (
 	seedsFlag   = flag.String("drawn.seeds", "1", "the seeds to play: N, FIRST-LAST, or FIRST- with -drawn.for")
 	forFlag     = flag.Duration("drawn.for", 0, "start no seed after this time")
 	storiesFlag = flag.String("drawn.stories", "", "play the files that match this pattern instead of seeds")
-	knownFlag   = flag.Bool("drawn.known", false, "instead of seeds, check that each known failure still happens")
 	outFlag     = flag.String("drawn.out", "", "the directory for failed stories and the table of pairs; default: a new one")
 	shrinkFlag  = flag.Duration("drawn.shrink", 3*time.Minute, "how long to shrink each story that fails")
 	atOnceFlag  = flag.Int("drawn.parallel", 2, "how many stories to play at once")
-)
-
-const (
-	// knownFile lists the known failures, relative to the test's directory.
-	knownFile = "testdata/drawn/known.txt"
-	// maxReplays is how often a known failure may fail to happen before its entry is an error.
-	maxReplays = 20
 )
 
 // Suite is the test of one driver.
@@ -62,7 +53,6 @@ type runner struct {
 	t     *testing.T
 	ctx   context.Context // ends all stories
 	env   []string
-	known knownFailures
 	tally tally
 	out   func() string // the directory for results
 }
@@ -75,7 +65,7 @@ func (s Suite) Run(t *testing.T) {
 	}
 
 	t.Parallel()
-	r := &runner{Suite: s, t: t, ctx: untilStopped(t), known: readKnown(t)}
+	r := &runner{Suite: s, t: t, ctx: untilStopped(t)}
 	r.out = sync.OnceValue(r.makeOutDir)
 	if s.Prepare != nil {
 		r.env = s.Prepare(t)
@@ -85,10 +75,6 @@ func (s Suite) Run(t *testing.T) {
 	}
 	switch {
 	case t.Failed():
-	case *knownFlag && len(r.known) == 0:
-		t.Errorf("%s lists no known failure", knownFile)
-	case *knownFlag:
-		inParallel(r.ctx, slices.Values(r.known), r.checkKnown)
 	case *storiesFlag != "":
 		r.playFiles(*storiesFlag)
 	default:
@@ -99,18 +85,6 @@ func (s Suite) Run(t *testing.T) {
 	}
 }
 
-func readKnown(t *testing.T) knownFailures {
-	text, err := os.ReadFile(knownFile)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		t.Fatal(err)
-	}
-	known, err := parseKnown(string(text))
-	if err != nil {
-		t.Fatal(err)
-	}
-	return known
-}
-
 func (r *runner) playSeeds() {
 	seeds, err := parseSeeds(*seedsFlag, *forFlag)
 	if err != nil {
@@ -119,10 +93,9 @@ func (r *runner) playSeeds() {
 	inParallel(r.ctx, seeds, func(seed uint64) {
 		s := story.Draw(r.Driver, seed).Without(r.Without...)
 		p := r.playInChild(s)
-		known, unknown := r.classify(p.Failures)
-		r.tally.add(seed, p.Report, known)
-		if len(unknown) > 0 {
-			r.reportFailure(fmt.Sprint(r.Driver, "-", seed), s, p, unknown[0].Rule)
+		r.tally.add(p.Report)
+		if len(p.Failures) > 0 {
+			r.reportFailure(fmt.Sprint(r.Driver, "-", seed), s, p, p.Failures[0].Rule)
 		}
 	})
 
@@ -182,11 +155,10 @@ func (r *runner) playFiles(pattern string) {
 		}
 
 		p := r.playInChild(s)
-		known, unknown := r.classify(p.Failures)
-		if testing.Verbose() || len(unknown) > 0 { // the steps of all stories would bury those of the one that fails
-			r.t.Logf("%s has the known failures %q:\n%s", path, known, p.log)
+		if testing.Verbose() || len(p.Failures) > 0 { // the steps of all stories would bury those of the one that fails
+			r.t.Logf("%s:\n%s", path, p.log)
 		}
-		for _, f := range unknown {
+		for _, f := range p.Failures {
 			r.t.Errorf("%s: %s", path, f)
 		}
 	})
@@ -204,55 +176,23 @@ func parsePlayable(text string) (story.Story, error) {
 	return s, s.CheckNames()
 }
 
-// checkKnown fails if an entry's story no longer shows it. Each story runs in virtual time if it can.
-func (r *runner) checkKnown(k knownFailure) {
-	if story.InMesh.CanPlay(k.story) != (r.Driver == story.InMesh) {
-		return
-	}
-	for replay := 1; replay <= maxReplays; replay++ {
-		if slices.ContainsFunc(r.playInChild(k.story).Failures, k.matches) {
-			r.t.Logf("%s has happened in replay %d", k.name, replay)
-			return
-		}
-		if r.ctx.Err() != nil {
-			return
-		}
-	}
-	r.t.Errorf("the known failure %s has not happened in %d replays: remove it from %s, and save its story as a regression test",
-		k.name, maxReplays, knownFile)
-}
-
-// classify returns the names of the known failures, and the others.
-func (r *runner) classify(failures []model.Failure) (known []string, unknown []model.Failure) {
-	for _, f := range failures {
-		if name := r.known.nameOf(f); name != "" {
-			known = append(known, name)
-		} else {
-			unknown = append(unknown, f)
-		}
-	}
-	return known, unknown
-}
-
-// reportFailure shrinks a story for as long as it has an unknown failure of the same rule, and saves it.
+// reportFailure shrinks a story for as long as it has a failure of the same rule, and saves it.
 func (r *runner) reportFailure(name string, s story.Story, p played, rule model.Rule) {
-	_, original := r.classify(p.Failures)
+	original := slices.Clone(p.Failures)
 	began := time.Now()
 	s = story.Shrink(s, func(candidate story.Story) bool {
 		if time.Since(began) >= *shrinkFlag || candidate.CheckNames() != nil {
 			return false
 		}
 		replay := r.playInChild(candidate)
-		_, unknown := r.classify(replay.Failures)
-		fails := slices.ContainsFunc(unknown, func(f model.Failure) bool { return f.Rule == rule })
+		fails := slices.ContainsFunc(replay.Failures, func(f model.Failure) bool { return f.Rule == rule })
 		if fails {
 			p = replay
 		}
 		return fails
 	})
 
-	_, unknown := r.classify(p.Failures)
-	text := comments(unknown) + s.String()
+	text := comments(p.Failures) + s.String()
 	isShown := func(f model.Failure) bool { return f.Rule == rule }
 	if others := slices.DeleteFunc(original, isShown); len(others) > 0 {
 		text += "# Before it was shrunk, it also had:\n" + comments(others)
