@@ -1,7 +1,7 @@
 // Package gitignore decides which entries of a directory Git ignores.
 //
 // Inside a repository it asks git, which also knows the tracked files. Without git or without a repository, it
-// applies the ignore files itself. [Rules] do not change, and are safe for concurrent use.
+// applies the ignore files itself. [Commit] asks git what is checked out. [Rules] do not change, and are safe for concurrent use.
 package gitignore
 
 import (
@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"os/exec"
 	"path"
 	"path/filepath"
 	"slices"
@@ -72,12 +71,7 @@ func isTop(dir string) bool {
 
 // openTop returns the rules for the top of a repository.
 func openTop(dir string) (*Rules, error) {
-	status := exec.Command("git", "--no-optional-locks", "-c", "core.fsmonitor=false", "status",
-		"--porcelain", "-z", "--no-renames", "--ignored=matching", "--untracked-files=all", "--ignore-submodules=all")
-	status.Dir = dir
-	status.Env = slices.DeleteFunc(os.Environ(), namesRepository)
-	status.Env = append(status.Env, "GIT_CEILING_DIRECTORIES="+filepath.Dir(dir))
-	out, err := status.Output()
+	out, err := gitStatus(dir, "--porcelain", "-z", "--ignored=matching", "--untracked-files=all")
 	if err != nil { // git is missing, or does not trust the repository's owner
 		return newRules(dir, filepath.Join(dir, ".git", "info", "exclude"))
 	}
@@ -88,12 +82,6 @@ func openTop(dir string) (*Rules, error) {
 		}
 	}
 	return r, nil
-}
-
-// namesRepository reports whether a variable would make git use another repository, as it does in a hook.
-func namesRepository(variable string) bool {
-	name, _, _ := strings.Cut(variable, "=")
-	return name == "GIT_DIR" || name == "GIT_WORK_TREE" || name == "GIT_INDEX_FILE"
 }
 
 // newRules returns rules with the patterns of the user, of some further files, and of dir itself.

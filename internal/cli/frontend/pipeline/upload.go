@@ -1,12 +1,16 @@
 package pipeline
 
 import (
+	"cmp"
 	"context"
 	"slices"
+	"strings"
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/cause"
+	"github.com/meshnode/meshnode/internal/cli/frontend/gitignore"
 	"github.com/meshnode/meshnode/internal/cli/frontend/script"
+	"github.com/meshnode/meshnode/internal/core/task/shellcmd"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -48,7 +52,7 @@ func (p *Steps) store(ctx context.Context, plan Plan, u *Upload) error {
 	}
 	var warnings []string
 	warn := func(text string) { warnings = append(warnings, text) }
-	to := script.Destination{Places: env.Places()}
+	to := script.Destination{Places: env.Places(), Provenance: plan.provenance()}
 	if d.options.Stdin {
 		to.Stdin = p.Stdin
 	}
@@ -104,6 +108,21 @@ func (p *Steps) storeFiles(ctx context.Context, files *script.Plan, to script.De
 		return nil, cause.WithHint(context.Cause(ctx), "nothing was submitted")
 	}
 	return job, err
+}
+
+// maxProvenance bounds the bytes of a text in a provenance.
+const maxProvenance = 1024
+
+// provenance describes the job's project and environments.
+func (p Plan) provenance() shellcmd.Provenance {
+	envs := p.Environments
+	environment := cmp.Or(strings.Join(envs.Paths, ", "), envs.Source)
+	// A worker refuses text that is not UTF-8, which Cut also removes.
+	o := shellcmd.Provenance{Project: protocol.Cut(envs.Project, maxProvenance), Environment: protocol.Cut(environment, maxProvenance)}
+	if envs.Project != "" {
+		o.Commit, o.HasChanges = gitignore.Commit(envs.Project)
+	}
+	return o
 }
 
 // leftOut returns all that a packed job does not get, if it is a project.

@@ -79,17 +79,19 @@ func (j *Job) HasWorkdir() bool { return j.options.Workdir != "" }
 
 // Destination is where a job's files are stored.
 type Destination struct {
-	Bundle bundlefile.Writer // must stay open until the job is submitted
-	Sharer bundle.Sharer     // see bundle.Rules
-	Fetch  bundle.Fetch      // likewise
-	Places []shellcmd.Place  // those of the job's environments, which are stored already
-	Stdin  io.Reader         // if set, what it yields is the standard input of every run
-	DryRun bool              // the files are only listed and checked
+	Bundle     bundlefile.Writer // must stay open until the job is submitted
+	Sharer     bundle.Sharer     // see bundle.Rules
+	Fetch      bundle.Fetch      // likewise
+	Places     []shellcmd.Place  // those of the job's environments, which are stored already
+	Stdin      io.Reader         // if set, what it yields is the standard input of every run
+	Provenance shellcmd.Provenance
+	DryRun     bool // the files are only listed and checked
 }
 
 // Pack stores the job's commands and files. It calls warn for files that it cannot send.
 func (p *Plan) Pack(to Destination, warn func(string)) (*Job, error) {
 	o, e, rules := p.options, p.command, p.rules
+	e.Provenance = to.Provenance
 	rules.Sharer = to.Sharer
 	rules.Fetch = to.Fetch
 	rules.Places = to.Places

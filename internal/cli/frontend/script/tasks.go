@@ -49,6 +49,9 @@ func (j *Job) addTasks(b *bundle.Bundle, e shellcmd.Command, warn func(string)) 
 func (j *Job) task(e shellcmd.Command, i int) shellcmd.Command {
 	o := j.options
 	index, dir := "", ""
+	if i > 0 {
+		e.Provenance = shellcmd.Provenance{}
+	}
 	if len(o.Array.Indexes) > 0 {
 		e.Seq = o.Array.Indexes[i]
 		index = strconv.Itoa(e.Seq)

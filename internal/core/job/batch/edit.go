@@ -235,6 +235,9 @@ func (e *edit) inputs(ctx context.Context, tasks []int) (protocol.CID, [][]stora
 func (e *edit) apply(in *input) (body []storage.Piece) {
 	c := in.command
 	c.Timeout = cmp.Or(e.timeout, c.Timeout)
+	if len(e.files) > 0 && c.Provenance.Commit != "" {
+		c.Provenance.HasChanges = true
+	}
 	e.last = c
 	byPath := map[string]*replacement{}
 	for name, r := range e.files {

@@ -84,6 +84,16 @@ type Command struct {
 	// Checkpoint names a directory, from the working directory, that is saved together with CheckpointDir.
 	// Workers without protocol.LabelCheckpoints ignore it.
 	Checkpoint string `cbor:"75,keyasint,omitempty"`
+	// Provenance is only for display. Only the first task of a script has it.
+	Provenance Provenance `cbor:"80,keyasint,omitzero"`
+}
+
+// Provenance says where a script's files and packages came from. Any field may be empty.
+type Provenance struct {
+	Project     string `cbor:"1,keyasint,omitempty" json:"project"`     // the submitter's directory
+	Commit      string `cbor:"2,keyasint,omitempty" json:"commit"`      // of the project's Git repository
+	HasChanges  bool   `cbor:"3,keyasint,omitempty" json:"has_changes"` // its files differed from that commit
+	Environment string `cbor:"4,keyasint,omitempty" json:"environment"`
 }
 
 // File is a file that is sent with a command or returned by it.
