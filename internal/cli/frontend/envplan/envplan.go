@@ -7,6 +7,7 @@ package envplan
 import (
 	"context"
 	"fmt"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -188,9 +189,19 @@ func (p *planner) choose(wants []want) {
 		take(own, "which is the project's")
 	case missing != nil:
 		p.Notes = append(p.Notes, "no environment is sent, so tasks use their nodes' own programs")
-	default:
+	case p.mayUsePython():
 		p.Notes = append(p.Notes, "the project has no environment, so tasks use their nodes' own programs; --python-env names one")
 	}
+}
+
+// mayUsePython reports whether the job names Python or one of its files, or the top of its project has such a file.
+func (p *planner) mayUsePython() bool {
+	isPython := func(text string) bool { return strings.Contains(text, "python") || strings.Contains(text, ".py") }
+	if slices.ContainsFunc(slices.Concat(p.request.Words, p.script.programs), isPython) {
+		return true
+	}
+	entries, _ := os.ReadDir(p.request.Dir) // sending the project reports the error
+	return slices.ContainsFunc(entries, func(e os.DirEntry) bool { return isPython(e.Name()) })
 }
 
 func (p *planner) sentPaths() (paths []string) {

@@ -70,7 +70,7 @@ func TestProjectFindsItsEnvironment(t *testing.T) {
 	} {
 		p := plan(t, home, c.dir, c.code, c.variable, Request{Project: true})
 		got := strings.ReplaceAll(strings.Join(append([]string{p.Source}, p.Extra...), " "), home, "~")
-		if got != c.want || len(p.Problems) > 0 || len(p.Notes) == 0 {
+		if got != c.want || len(p.Problems) > 0 || (len(p.Notes) == 0) != (c.want == "") {
 			t.Errorf("%q with %q in %s gets %q with %q and %q, want %q", c.code, c.variable, c.dir, got, p.Notes, p.Problems, c.want)
 		}
 	}
@@ -165,5 +165,12 @@ func TestHomeIsNotSuggestedAsProject(t *testing.T) {
 		if got := p.withProject("--file /sw"); strings.Contains(got, "--project") || (got == "--file /sw") != samePaths {
 			t.Errorf("with the same paths %t, it suggests %q", samePaths, got)
 		}
+	}
+}
+
+func TestPythonWithoutAnEnvironmentIsNoted(t *testing.T) {
+	p := plan(t, newHome(t), "empty", "python3 -m train", "", Request{Project: true})
+	if len(p.Notes) != 1 || !strings.Contains(p.Notes[0], "no environment") {
+		t.Errorf("got the notes %q", p.Notes)
 	}
 }
