@@ -23,7 +23,7 @@ func newUI(a *app) *cobra.Command {
 		use:   "ui",
 		short: "Open the mesh's dashboard in a browser",
 		details: `The page shows nodes and jobs, with their logs, errors, ports and use of CPU, memory and GPUs,
-until Ctrl-C. It can also run and cancel jobs and upload files, unless you pass --read-only.
+until Ctrl-C. Unless you pass --read-only, it also shows files, and can run, cancel and retry jobs.
 See docs/reference/monitoring.md.
 
 It is served on loopback and opens only with the printed link; anyone who has the link has the
@@ -48,7 +48,7 @@ same access as you.`,
 		},
 	})
 	cmd.Flags().StringVar(&listen, "listen", "127.0.0.1:0", "loopback address to serve on; port 0 picks a free port")
-	cmd.Flags().BoolVar(&readOnly, "read-only", false, "do not let the page run or cancel jobs or upload files")
+	cmd.Flags().BoolVar(&readOnly, "read-only", false, "do not let the page show files or change anything")
 	cmd.Flags().BoolVar(&quiet, "no-browser", false, "only print the link")
 	return cmd
 }

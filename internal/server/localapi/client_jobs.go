@@ -309,3 +309,17 @@ func (c *Client) Cancel(ctx context.Context, job protocol.CID) error {
 func (c *Client) Detach(ctx context.Context, job protocol.CID) error {
 	return route.Detach.Call(ctx, c, job)
 }
+
+// Commands is like node.Batch.Commands.
+func (c *Client) Commands(ctx context.Context, job protocol.CID) (all []api.CommandStatus, err error) {
+	_, err = route.Commands.Call(ctx, c, job, func(command api.CommandStatus) error {
+		all = append(all, command)
+		return nil
+	})
+	return all, err
+}
+
+// TaskInput is like node.Batch.TaskInput.
+func (c *Client) TaskInput(ctx context.Context, job protocol.CID, task string, w io.Writer) error {
+	return route.TaskInput.Call(ctx, c, route.Task{Job: job, Name: task}, w)
+}

@@ -17,13 +17,14 @@ import (
 	"github.com/meshnode/meshnode/protocol"
 )
 
-// This file holds the page's actions: submitting and canceling jobs, and accessing the shared tree.
+// This file holds the page's actions: submitting, canceling and retrying jobs, and accessing files.
 // Each request carries the token in a header, so other websites cannot forge one.
 
 // Doer performs the page's actions. The page is read-only unless its Node is also a Doer.
 type Doer interface {
 	Submit(ctx context.Context, spec api.JobSpec, report api.Progress) (protocol.CID, error)
 	Cancel(ctx context.Context, job protocol.CID) error
+	Retry(ctx context.Context, job protocol.CID, spec api.RetrySpec) (api.Retried, error)
 	// Files lists a directory of the shared tree, including the holders of each file.
 	Files(ctx context.Context, directory string) ([]api.FileInfo, error)
 	// Store writes a file to the shared tree.
@@ -59,6 +60,11 @@ func (s *server) actionRoutes(mux *http.ServeMux) {
 	s.handle(mux, "POST /api/jobs/{job}/cancel", withJob(func(r *http.Request, id protocol.CID) (any, error) {
 		return struct{}{}, d.Cancel(r.Context(), id)
 	}))
+	s.handle(mux, "POST /api/jobs/{job}/retry", withJob(func(r *http.Request, id protocol.CID) (any, error) {
+		return d.Retry(r.Context(), id, api.RetrySpec{})
+	}))
+	s.handle(mux, "POST /api/jobs/{job}/files/link", withJob(s.linkReturnedFile))
+	mux.HandleFunc("GET /api/picture", s.picture)
 	s.handle(mux, "GET /api/files", func(r *http.Request) (any, error) {
 		all, err := d.Files(r.Context(), r.URL.Query().Get("path"))
 		more := max(0, len(all)-maxFiles)
@@ -67,7 +73,6 @@ func (s *server) actionRoutes(mux *http.ServeMux) {
 	s.handle(mux, "GET /api/file", func(r *http.Request) (any, error) {
 		return d.Find(r.Context(), r.URL.Query().Get("path"))
 	})
-	links := newDownloads()
 	s.handle(mux, "POST /api/files/link", func(r *http.Request) (any, error) {
 		f, err := d.Find(r.Context(), r.URL.Query().Get("path"))
 		if err == nil && f.Kind != api.KindFile {
@@ -76,15 +81,16 @@ func (s *server) actionRoutes(mux *http.ServeMux) {
 		if err != nil {
 			return nil, err
 		}
-		return map[string]string{"once": links.add(f, time.Now())}, nil
+		fetch := func(ctx context.Context, w io.Writer) error { return d.Fetch(ctx, f, w) }
+		return map[string]string{"once": s.links.add(download{name: f.Path, size: f.Size, write: fetch}, time.Now())}, nil
 	})
 	mux.HandleFunc("GET /api/download", func(w http.ResponseWriter, r *http.Request) {
-		f, known := links.take(r.URL.Query().Get("once"), time.Now())
+		f, known := s.links.take(r.URL.Query().Get("once"), time.Now())
 		if !known {
 			writeError(w, http.StatusUnauthorized, "this link was already used or has expired; click the file again")
 			return
 		}
-		f.send(r.Context(), d, w)
+		f.send(r.Context(), w)
 	})
 	s.handle(mux, "PUT /api/files", func(r *http.Request) (any, error) {
 		file := r.URL.Query().Get("path")

@@ -8,6 +8,7 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"fmt"
+	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -15,6 +16,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/testkit/needs"
 	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/protocol"
@@ -92,6 +94,14 @@ type direct struct{ *node.Node }
 
 func (d direct) LastCheckpoint(ctx context.Context, id protocol.CID, task string) (time.Time, bool, error) {
 	return d.Batch().LastCheckpoint(ctx, id, task)
+}
+
+func (d direct) Commands(ctx context.Context, id protocol.CID) ([]api.CommandStatus, error) {
+	return d.Batch().Commands(ctx, id)
+}
+
+func (d direct) TaskInput(ctx context.Context, id protocol.CID, task string, w io.Writer) error {
+	return d.Batch().TaskInput(ctx, id, task, w)
 }
 
 func (d direct) Status(context.Context) (node.Status, error)         { return d.Node.Status(), nil }

@@ -245,10 +245,17 @@ func (b *browser) visit(link, scheme string, width int) {
 func (b *browser) click(selector string) {
 	b.t.Helper()
 	b.see(selector)
-	at := eval[[]float64](b,
-		fmt.Sprintf(`(() => { const e = %s; e.scrollIntoView({ block: 'center' });
-			const r = e.getClientRects()[0]; return [r.x + r.width / 2, r.y + r.height / 2]; })()`, first(selector)))
-	b.mouse("mouseMoved", at[0], at[1])
+	center := fmt.Sprintf(`(() => { const e = %s; e.scrollIntoView({ block: 'center' });
+		const r = e.getClientRects()[0]; return [r.x + r.width / 2, r.y + r.height / 2]; })()`, first(selector))
+	var at [2]float64
+	for range 10 { // an answer of the server or a screenshot may move the element
+		now := eval[[2]float64](b, center)
+		if now == at {
+			break
+		}
+		at = now
+		b.mouse("mouseMoved", at[0], at[1])
+	}
 	b.mouse("mousePressed", at[0], at[1])
 	b.mouse("mouseReleased", at[0], at[1])
 }

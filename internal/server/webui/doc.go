@@ -9,7 +9,8 @@
 // Three measures protect the page from other users and websites. It is served only on a loopback
 // address and under loopback names, its API requires the token from a Pass link, and it rejects
 // requests from other origins. Its content security policy also forbids loading external resources
-// and interpreting text as markup.
+// and interpreting text as markup. A job's file is shown only as text or in an image element, and is
+// otherwise sent as an attachment.
 //
 // All functions and methods are safe for concurrent use. Serve waits for its goroutines.
 package webui

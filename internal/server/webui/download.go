@@ -3,6 +3,7 @@ package webui
 import (
 	"context"
 	"crypto/rand"
+	"io"
 	"mime"
 	"net/http"
 	"path"
@@ -10,8 +11,6 @@ import (
 	"time"
 
 	lru "github.com/hashicorp/golang-lru/v2"
-
-	"github.com/meshnode/meshnode/api"
 )
 
 const (
@@ -21,7 +20,7 @@ const (
 	maxLinks = 100
 )
 
-// downloads holds one-time links to files of the shared tree. A browser streams a file to disk only
+// downloads holds one-time links to files. A browser streams a file to disk only
 // when it follows a link, and it cannot send the token when it does.
 type downloads struct{ all *lru.Cache[string, download] }
 
@@ -32,14 +31,17 @@ func newDownloads() downloads {
 
 // download is a file requested by an authenticated user.
 type download struct {
-	file  api.FileInfo
+	name  string // a path
+	size  int64
+	write func(context.Context, io.Writer) error
 	until time.Time
 }
 
 // add returns the code of a new link. It evicts the oldest link if there are too many.
-func (l downloads) add(f api.FileInfo, now time.Time) (code string) {
+func (l downloads) add(d download, now time.Time) (code string) {
 	code = rand.Text()
-	l.all.Add(code, download{f, now.Add(linkLifetime)})
+	d.until = now.Add(linkLifetime)
+	l.all.Add(code, d)
 	return code
 }
 
@@ -51,10 +53,10 @@ func (l downloads) take(code string, now time.Time) (d download, known bool) {
 
 // send writes the file as an attachment, so that the browser never renders it. If the transfer is
 // cut short, the length does not match and the browser reports a failure.
-func (d download) send(ctx context.Context, from Doer, w http.ResponseWriter) {
+func (d download) send(ctx context.Context, w http.ResponseWriter) {
 	h := w.Header()
 	h.Set("Content-Type", "application/octet-stream")
-	h.Set("Content-Disposition", mime.FormatMediaType("attachment", map[string]string{"filename": path.Base(d.file.Path)}))
-	h.Set("Content-Length", strconv.FormatInt(d.file.Size, 10))
-	_ = from.Fetch(ctx, d.file, w)
+	h.Set("Content-Disposition", mime.FormatMediaType("attachment", map[string]string{"filename": path.Base(d.name)}))
+	h.Set("Content-Length", strconv.FormatInt(d.size, 10))
+	_ = d.write(ctx, w)
 }

@@ -189,6 +189,8 @@ func fail(w http.ResponseWriter, err error) {
 		status = http.StatusBadRequest
 	case errors.Is(err, fs.ErrNotExist) || errors.Is(err, api.ErrUnknownJob) || errors.Is(err, api.ErrUnknownTask):
 		status = http.StatusNotFound
+	case errors.Is(err, api.ErrNotFinished):
+		status = http.StatusConflict
 	}
 	writeError(w, status, err.Error())
 }

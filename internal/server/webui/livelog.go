@@ -4,8 +4,10 @@ import (
 	"context"
 	"encoding/json"
 	"net/http"
+	"strings"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/base/termtext"
 	"github.com/meshnode/meshnode/internal/server/sse"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -24,6 +26,7 @@ func (s *server) followLogs(w http.ResponseWriter, r *http.Request) {
 	events, began := sse.NewWriter(w), false
 	_, err = s.node.FollowLogs(ctx, id, func(part api.LogPart) error {
 		began = true
+		part.Text = plainPart(part.Text)
 		b, err := json.Marshal(part)
 		if err != nil {
 			return err
@@ -35,4 +38,18 @@ func (s *server) followLogs(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	_ = events.Begin() // sends the header if the job logged nothing
+}
+
+// plainPart is like termtext.Plain, but keeps the carriage returns with which a progress bar redraws a line that spans
+// parts: one at the start if the part replaces an unfinished line, and one at the end if the next part does.
+func plainPart(text string) string {
+	plain := termtext.Plain(text)
+	firstLine, _, _ := strings.Cut(text, "\n")
+	if strings.Contains(strings.TrimRight(firstLine, "\r"), "\r") {
+		plain = "\r" + plain
+	}
+	if strings.HasSuffix(text, "\r") {
+		plain += "\r"
+	}
+	return plain
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/core/job/overview"
+	"github.com/meshnode/meshnode/internal/core/job/recap"
 	"github.com/meshnode/meshnode/internal/server/loopback"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -19,6 +20,7 @@ import (
 // Node provides the data that the page shows.
 type Node interface {
 	overview.ScriptSource
+	recap.Source
 	// Program returns how the user runs meshnode for this node.
 	Program() string
 	Status(ctx context.Context) (api.Status, error)
@@ -66,11 +68,13 @@ func (s *server) serve(ctx context.Context, ln net.Listener, log *slog.Logger) e
 }
 
 type server struct {
-	node    Node
-	pass    *Pass
-	querier *querier
-	records *records
-	life    context.Context // canceled at shutdown, to end streaming responses
+	node      Node
+	pass      *Pass
+	querier   *querier
+	records   *records
+	galleries galleries
+	links     downloads
+	life      context.Context // canceled at shutdown, to end streaming responses
 
 	status   cached[api.Status]
 	peers    cached[[]api.Peer]
@@ -82,7 +86,7 @@ type server struct {
 func newServer(n Node, pass *Pass) *server {
 	return &server{
 		node: n, pass: pass, life: context.Background(), querier: newQuerier(),
-		records: newRecords(n),
+		records: newRecords(n), galleries: newGalleries(), links: newDownloads(),
 		status:  cached[api.Status]{interval: membersInterval, query: n.Status},
 		peers:   cached[[]api.Peer]{interval: membersInterval, query: n.Peers},
 		checkup: cached[[]api.Finding]{interval: checkupInterval, expensive: true, query: n.Checkup},
@@ -102,7 +106,9 @@ func (s *server) routes() http.Handler {
 	mux.Handle("GET /", http.FileServerFS(files))
 	mux.HandleFunc("POST /api/enter", s.enter)
 	s.handle(mux, "GET /api/mesh", s.mesh)
+	s.handle(mux, "GET /api/jobs", s.search)
 	s.handle(mux, "GET /api/jobs/{job}", withJob(s.job))
+	s.handle(mux, "GET /api/jobs/{job}/script", withJob(s.script))
 	s.handle(mux, "GET /api/jobs/{job}/task", withJob(s.task))
 	s.handle(mux, "GET /api/jobs/{job}/logs", withJob(s.logs))
 	mux.Handle("GET /api/jobs/{job}/logs/follow", s.authenticated(s.followLogs))

@@ -23,11 +23,9 @@ export function jobView(v, runs, names, timeline, logs, act, mesh) {
     h('p', { key: 'back', class: 'back' }, h('a', { href: '#/' }, '← Overview')),
     h('section', { key: 'head', class: 'head' },
       h('h1', null, name(j.name || 'job ' + shortID(j.job)), ' ', pill(j)),
-      v.script ? scriptPhase(j, v.script, names) : progress(j),
+      progress(j),
       h('p', { class: 'lead' }, lead(v)),
-      v.script && h('div', { key: 'script' }, scriptNotes(v.script).map((note) => h('p', null, note))),
-      act.cancel && !j.finished && h('p', null, h('button', { onclick: act.cancel }, act.sure ? 'Click again to cancel the job for all members' : 'Cancel')),
-      act.refused && h('p', { class: 'box bad', role: 'alert' }, act.refused),
+      actions(j, act),
       j.service && serviceDetails(j.service, !!j.finished),
       trouble(v, names),
       j.commands_failed > 0 && failureBox(j, v.failures, names),
@@ -35,7 +33,7 @@ export function jobView(v, runs, names, timeline, logs, act, mesh) {
     portsView(j, mesh),
     usageView(j, v.usage, names),
     ranksView(j.attempts, names),
-    h('section', { key: 'stages', 'aria-label': 'Stages' }, v.stages.length > 0 && !j.service && !v.script && !isRepeating(j) && graph(v.stages)),
+    h('section', { key: 'stages', 'aria-label': 'Stages' }, v.stages.length > 0 && !j.service && !isRepeating(j) && graph(v.stages)),
     h('section', { key: 'time', 'aria-labelledby': 'timeline' },
       h('h2', { id: 'timeline' }, 'Tasks by node'),
       runs.length ? h('div', { key: 'drawn', holds: timeline }) : h('p', { class: 'quiet' }, 'No task has run yet, or the timing data has expired.'),
@@ -48,13 +46,50 @@ export function jobView(v, runs, names, timeline, logs, act, mesh) {
   ];
 }
 
+// scriptView is jobView for a single script, whose tasks and workers would only distract.
+export function scriptView(v, page, names, act, mesh) {
+  const j = v.job;
+  const failure = v.failures?.[0];
+  return [
+    h('p', { key: 'back', class: 'back' }, h('a', { href: '#/' }, '← Overview')),
+    h('section', { key: 'head', class: 'head' },
+      h('h1', null, name(j.name || 'job ' + shortID(j.job)), ' ', pill(j)),
+      scriptPhase(j, v.script, names),
+      h('p', { class: 'lead' }, lead(v)),
+      scriptNotes({ ...v.script, last_line: '' }).map((note) => h('p', null, note)),
+      trouble(v, names),
+      failure && h('p', { class: 'box bad' }, 'The script failed: ', name(names.in(failure.reason || 'its log is lost'))),
+      actions(j, act)),
+    portsView(j, mesh),
+    page.sections(j),
+    v.left_out?.length > 0 && h('div', { key: 'left out', class: 'left-out' }, leftOutBox(v.left_out)),
+    usageView(j, v.usage, names),
+    ranksView(j.attempts, names),
+    notes(v, names),
+    facts(v, names),
+  ];
+}
+
+function actions(j, act) {
+  const hasUnfinishedCommands = j.commands && (j.commands_failed > 0 || j.state !== 'final');
+  const mayRetry = j.finished && hasUnfinishedCommands && !j.service && !isRepeating(j);
+  return [
+    act.cancel && !j.finished && h('p', null, h('button', { onclick: act.cancel }, act.sure ? 'Click again to cancel the job for all members' : 'Cancel')),
+    act.retry && mayRetry && h('p', null, h('button', { class: 'retry', onclick: act.retry, disabled: act.retrying }, j.parts > 1 ? 'Retry the failed commands' : 'Retry')),
+    act.retried?.resumed && h('p', { class: 'box' }, 'This retry resumes from ' + count(act.retried.checkpoints, 'checkpoint') + '.'),
+    (act.retried?.without || []).map((id) => h('p', { class: 'box warn' }, `Job ${shortID(id)} was removed or has expired, so this retry lacks any files that it returned.`)),
+    act.refused && h('p', { class: 'box bad', role: 'alert' }, act.refused),
+  ];
+}
+
 function lead(v) {
   const j = v.job;
   const took = j.started ? (j.finished ? Date.parse(j.finished) : v.at) - Date.parse(j.started) : 0;
   if (isRepeating(j)) return scheduleLead(j);
   if (waitsAsPlanned(j)) return plannedWait(j);
   const parts = [];
-  if (j.finished) parts.push('took ' + span(took));
+  if (j.finished && v.script && j.run_time_ns) parts.push('took ' + span(j.run_time_ns / 1e6));
+  else if (j.finished) parts.push('took ' + span(took));
   else if (j.started && v.script) parts.push('submitted ' + span(took - (took % 1000)) + ' ago');
   else if (j.started) parts.push('running for ' + span(took - (took % 1000)));
   if (j.service || v.script) return parts.join(' · ');

@@ -2,10 +2,12 @@
 
 import { inText, render, h, name } from './dom.js';
 import { filesView } from './files.js';
-import { jobView, storyView } from './job.js';
+import { jobView, scriptView, storyView } from './job.js';
+import { JobSearch } from './jobsearch.js';
 import { hear } from './logs.js';
 import { meshView, nodeView, pill, progress } from './mesh.js';
-import { ask, enter, events } from './server.js';
+import { ScriptPage } from './scriptpage.js';
+import { ask, enter, events, save } from './server.js';
 import { shortID } from './format.js';
 import { Timeline } from './timeline.js';
 
@@ -21,6 +23,7 @@ const curveOver = 300000; // how far back it goes
 const main = document.getElementById('main');
 const dialog = document.getElementById('story');
 const state = { mesh: null, error: '', job: null, folder: null, samples: [], speeds: [], run: {} };
+const search = new JobSearch(show);
 let timer = 0;
 let drawn = ''; // the view that is on the page
 let scrolled = 0; // in the first view, when it was left
@@ -37,6 +40,7 @@ const names = {
 
 async function turn() {
   clearTimeout(timer);
+  if (document.hidden) state.job?.script?.pause();
   if (document.hidden) return; // it is called again when somebody looks
   try {
     await Promise.all([askMesh(), askJob(), askFolder()]);
@@ -50,6 +54,7 @@ async function turn() {
 }
 
 async function askMesh() {
+  if (drawn === 'mesh') search.update();
   state.mesh = await ask('/api/mesh');
   for (const p of state.mesh.peers || []) names.known.set(p.id, p.name && inText(p.name));
   const done = (state.mesh.jobs || []).reduce((n, j) => n + j.done, 0);
@@ -134,11 +139,7 @@ async function upload(files) {
 async function download(path) {
   const f = state.folder;
   try {
-    const { once } = await ask('/api/files/link?path=' + encodeURIComponent(path), { method: 'POST' });
-    const link = document.createElement('a');
-    link.href = '/api/download?once=' + encodeURIComponent(once);
-    link.download = '';
-    link.click();
+    await save('/api/files/link?path=' + encodeURIComponent(path));
     f.failed = false;
     f.error = '';
   } catch (e) {
@@ -182,9 +183,27 @@ async function cancel(job) {
   await turn();
 }
 
+// retry runs the failed commands of a job again, and shows the new job.
+async function retry(job) {
+  job.retrying = true;
+  show();
+  try {
+    const retried = await ask(`/api/jobs/${encodeURIComponent(job.id)}/retry`, { method: 'POST' });
+    state.retried = retried;
+    location.hash = '#/job/' + retried.job;
+  } catch (e) {
+    job.refused = e.message;
+    job.retrying = false;
+    show();
+  }
+}
+
 async function askJob() {
   const id = wanted();
-  if (state.job && state.job.id !== id) stopFollowing(state.job);
+  if (state.job && state.job.id !== id) {
+    stopFollowing(state.job);
+    state.job.script?.pause();
+  }
   if (!id) {
     state.job = null;
     return;
@@ -207,6 +226,7 @@ async function askJob() {
   job.runs = job.runs.concat(v.ended).slice(-maxRuns);
   job.heard = v.heard;
   job.view = v;
+  if (v.script && job === state.job) (job.script ||= new ScriptPage(id, names, show)).update(v.job);
 }
 
 function show() {
@@ -237,7 +257,7 @@ function show() {
   } else if (folder() && state.folder && state.folder.path === folder()) {
     parts.push(filesView(state.folder, names, { upload, download, more: (n) => { state.folder.shown = n; show(); } }));
   } else if (!id && !folder() && mesh && (!mesh.silent || mesh.peers)) {
-    parts.push(meshView(mesh, names, speed(), state.speeds.map((s) => s[1]), state.run, { submit, node: showNode, more: (n) => { state.run.jobs = n; show(); } }));
+    parts.push(meshView(mesh, names, speed(), state.speeds.map((s) => s[1]), state.run, { submit, search, node: showNode, more: (n) => { state.run.jobs = n; show(); } }));
   } else {
     parts.push(h('h1', { key: 'title', class: 'unseen' }, id ? 'Job ' + shortID(id) : folder() ? 'Files' : 'Overview'));
     if (!silent) parts.push(h('p', { key: 'asking', class: 'quiet' }, 'Loading…'));
@@ -250,6 +270,7 @@ function show() {
 function title(mesh, id) {
   if (id && state.job && state.job.view) {
     const j = state.job.view.job;
+    if (state.job.script) return `${j.name || 'job'} · meshnode`;
     return `${Math.floor((100 * j.done) / Math.max(1, j.total))} % ${j.name || 'job'} · meshnode`;
   }
   return (mesh && mesh.status.name ? mesh.status.name + ' · ' : '') + 'meshnode';
@@ -265,7 +286,8 @@ function showJob(job) {
     entry.open = open;
     show();
   };
-  if (state.mesh && state.mesh.able) Object.assign(act, { cancel: () => cancel(job), sure: job.sure, refused: job.refused });
+  if (state.mesh && state.mesh.able) Object.assign(act, { cancel: () => cancel(job), retry: () => retry(job), retrying: job.retrying, retried: state.retried?.job === job.id && state.retried, sure: job.sure, refused: job.refused });
+  if (job.script) return scriptView(v, job.script, names, act, state.mesh);
   const parts = jobView(v, runs, names, job.timeline.box, job.logs, act, state.mesh);
   queueMicrotask(() => job.timeline.show({ // when it has its place, and so a width
     runs, stages: v.stages, names, peers: (state.mesh && state.mesh.peers) || [], from: v.job.started && Date.parse(v.job.started), now: v.at,

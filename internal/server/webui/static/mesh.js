@@ -28,7 +28,9 @@ export function meshView(mesh, names, speed, speeds, run, act) {
   const urgent = (mesh.findings || []).some((f) => f.level === 'bad');
   return [
     h('h1', { key: 'title', class: 'unseen' }, 'Overview'),
-    h('section', { key: 'jobs', 'aria-labelledby': 'jobs' }, h('h2', { id: 'jobs' }, 'Jobs'), jobs(mesh, run, act, names), mesh.able && form(run, act)),
+    h('section', { key: 'jobs', 'aria-labelledby': 'jobs' }, h('h2', { id: 'jobs' }, 'Jobs'),
+      (mesh.jobs?.length > 0 || act.search.found) && act.search.form(),
+      jobs(act.search.found ? { ...mesh, ...act.search.found, pools: [], failed_pools: [] } : mesh, run, act, names), mesh.able && form(run, act)),
     urgent && troubles(mesh, names),
     h('section', { key: 'nodes', 'aria-labelledby': 'nodes' },
       h('h2', { id: 'nodes' }, 'Nodes'),
@@ -143,15 +145,16 @@ function jobs(mesh, run, act, names) {
   const latest = mesh.jobs.filter(ended).slice(0, failuresAmong);
   const upToFailure = latest.findLastIndex((j) => j.state === 'failed' || j.commands_failed > 0) + 1;
   const endedShown = Math.max(endedAtFirst, upToFailure);
-  const shown = run.jobs || Math.min(jobsAtOnce, Math.max(jobsAtFirst, unfinished.length + endedShown));
+  const shown = run.jobs || (act.search.found && jobsAtOnce) || Math.min(jobsAtOnce, Math.max(jobsAtFirst, unfinished.length + endedShown));
   const rows = unfinished.concat(mesh.jobs.filter(ended)).slice(0, shown).map((j) => [jobRow(j, mesh, names), noteRow(j, mesh, names), failureRow(j, mesh.failures?.[j.job], names)]);
   rows.splice(unfinished.length, 0, ...(mesh.failed_pools || []).slice(0, endedAtFirst).map((p) => poolRows(p, mesh.at, names)));
+  if (!rows.length && act.search.found) return h('p', { class: 'quiet' }, 'No job matches.');
   if (!rows.length && !pools.length) {
     return h('p', { class: 'quiet' }, 'No jobs yet. Try ', h('code', null, "meshnode each 'echo {}' ::: a b c"));
   }
   return [
     h('div', { class: 'scroll' }, h('table', { class: 'jobs' },
-      h('thead', null, h('tr', null, ['job', 'state', 'progress', 'time', 'remaining', 'started'].map((t) => h('th', { scope: 'col' }, t)))),
+      h('thead', null, h('tr', null, ['job', 'state', 'progress', 'elapsed', 'remaining', 'started'].map((t) => h('th', { scope: 'col' }, t)))),
       h('tbody', null, pools.map((p) => poolRows(p, mesh.at, names)), rows))),
     mesh.jobs.length > shown && h('p', null, h('button', { onclick: () => act.more(shown + jobsAtOnce) }, 'Show more')),
     mesh.more > 0 && mesh.jobs.length <= shown && h('p', { class: 'quiet' }, count(mesh.more, 'older job') + ': ', h('code', null, 'meshnode job ls')),
@@ -161,7 +164,7 @@ function jobs(mesh, run, act, names) {
 // form describes a job to run.
 function form(run, act) {
   const field = (label, what, props) => h('label', null, h('span', null, label), h(what, props));
-  return h('details', { class: 'run' }, h('summary', null, 'Run a job'),
+  return h('details', { key: 'run', class: 'run' }, h('summary', null, 'Run a map-reduce job'),
     h('form', { onsubmit: (e) => { e.preventDefault(); act.submit(e.target); } },
       field('Inputs: shared tree paths or CIDs, one per line', 'textarea', { name: 'inputs', rows: '2', required: true, placeholder: 'mesh:/data/*.txt', spellcheck: 'false' }),
       field('Map command, run on each part of the input', 'input', { name: 'map', required: true, placeholder: 'grep -i error || true', spellcheck: 'false' }),

@@ -15,6 +15,15 @@ export async function ask(path, options = {}) {
   return body;
 }
 
+// save requests a one-time link, and makes the browser download its file.
+export async function save(path) {
+  const { once } = await ask(path, { method: 'POST' });
+  const link = document.createElement('a');
+  link.href = '/api/download?once=' + encodeURIComponent(once);
+  link.download = '';
+  link.click();
+}
+
 // events are those that the server sends for as long as somebody wants them, one after
 // another; the browser's own EventSource could not send the token.
 export async function* events(path, signal) {

@@ -79,6 +79,9 @@
  * @property {string | null} finished
  * @property {string[]} [nodes]
  * @property {{nodes: number}} [ranks]
+ * @property {Require} [require]
+ * @property {{reference?: string}} [image]
+ * @property {string} [retry_of]
  * @property {{cron?: string, next?: string, skipped: number, latest_failed: boolean}} [schedule]
  */
 
@@ -102,6 +105,36 @@
  * @property {string} last_line
  * @property {boolean} has_checkpoint
  * @property {string} [saved]
+ */
+
+/**
+ * @typedef {object} Require What each task needs from its node; see protocol.Require.
+ * @property {number} [cores]
+ * @property {number} [memory]
+ * @property {number} [milli_gpus]
+ * @property {number} [gpu_memory]
+ * @property {{name: string, n: number}[]} [resources]
+ * @property {string[]} [labels]
+ * @property {string[]} [nodes]
+ */
+
+/** @typedef {{name: string, size: number, picture?: string, text?: string}} ReturnedFile See fileView. */
+
+/**
+ * @typedef {object} Recap What a script has run and returned; see recapView.
+ * @property {{command: string, project: string, commit: string, has_changes: boolean, environment: string}} setup
+ * @property {ReturnedFile[] | null} files
+ * @property {boolean} is_cut
+ * @property {boolean} is_stopped
+ * @property {string} files_error
+ */
+
+/**
+ * @typedef {object} Found The result of a search; see searchView.
+ * @property {Job[]} jobs
+ * @property {number} more
+ * @property {number} unsearched
+ * @property {Record<string, Script | undefined>} scripts by job
  */
 
 /** @typedef {{cpu: number, memory: number, gpu: number, gpu_memory: number}} UsagePoint See api.UsagePoint. */
