@@ -99,6 +99,7 @@ func (c *command) invoke(x *invocation) (err error) {
 		x.fetching.Close()
 	}
 	if x.node != nil {
+		err = x.nameJobsInHint(err)
 		_ = x.node.Close() // all requests have ended
 	}
 	return err

@@ -5,14 +5,18 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"strings"
 
 	"github.com/spf13/cobra"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/lifetime"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/jobs/enter"
+	"github.com/meshnode/meshnode/internal/cli/ui/notice"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
+	"github.com/meshnode/meshnode/internal/core/job/overview"
 	"github.com/meshnode/meshnode/internal/server/localapi"
 	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/protocol"
@@ -44,12 +48,18 @@ task ran twice, the heading marks the run that does not count.`,
 			}
 			return nil
 		},
-		onNode: reportOnJob(func(x *invocation, job protocol.CID) error {
+		onNode: onJob(api.UseRead, func(x *invocation, job protocol.CID) error {
 			task, err := x.task(job, task)
 			if err != nil {
 				return err
 			}
 			p := logPrinter{w: x.out, note: x.stderr, task: task, failed: failed, json: x.json, names: x.names()}
+			if st, err := x.node.JobStatus(x.ctx, job); err == nil && !x.json {
+				left := overview.LeftOutOfFailed(st)
+				notice.PrintLeftOut(x.stderr, left) // first, because a log ends with its error
+				p.owesLeftOut = len(left) == 0
+				p.omitsTasks = overview.IsOneScript(st) && task == "" && render.IsTerminal(os.Stdout)
+			}
 			if x.changed("rank") {
 				if err := checkRank(x.ctx, x.node, job, rank); err != nil {
 					return err
@@ -81,6 +91,9 @@ type logPrinter struct {
 	json   bool
 	names  render.Names
 	note   io.Writer // for messages other than logs
+
+	omitsTasks  bool // the job is one script, and a person reads its log
+	owesLeftOut bool // the job may still fail, and what it was sent without has not been printed
 }
 
 func printLogs(ctx context.Context, c *localapi.Client, job protocol.CID, p logPrinter) error {
@@ -134,16 +147,23 @@ func hasFailed(e node.LogEntry) bool {
 
 // wants reports whether a task passes the filter, which names its stage by number or by name.
 func (p logPrinter) wants(task, stage string) bool {
+	if p.omitsTasks {
+		return task == protocol.Key{}.String() // the other task only assembles the result
+	}
 	_, index, _ := strings.Cut(task, "/")
 	return p.task == "" || p.task == task || p.task == stage+"/"+index
 }
 
 // heading names a run. Its worker is the node of the first rank.
 func (p logPrinter) heading(task, stage, worker string) string {
-	if p.rank != nil && *p.rank > 0 {
-		return fmt.Sprintf("== task %s (%s), rank %d", task, render.Printable(stage), *p.rank)
+	subject := fmt.Sprintf("== task %s (%s)", task, render.Printable(stage))
+	if p.omitsTasks {
+		subject = "== run"
 	}
-	return fmt.Sprintf("== task %s (%s) on %s", task, render.Printable(stage), worker)
+	if p.rank != nil && *p.rank > 0 {
+		return fmt.Sprintf("%s, rank %d", subject, *p.rank)
+	}
+	return subject + " on " + worker
 }
 
 func (p logPrinter) print(e node.LogEntry) error {
@@ -220,6 +240,10 @@ func followLogs(ctx context.Context, c *localapi.Client, job protocol.CID, p log
 	}
 	if err != nil {
 		return err
+	}
+	if p.owesLeftOut {
+		ended, _ := c.JobStatus(ctx, job) // the log is valid without it
+		notice.PrintLeftOut(p.note, overview.LeftOutOfFailed(ended))
 	}
 	if st.State == protocol.StateFinal {
 		fmt.Fprintln(p.note, "the job", render.JobPredicate(st))

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 
@@ -81,6 +82,15 @@ func (x *invocation) confirmOthersJob(verb, text string, found api.ResolvedJob) 
 	}
 	return clierr.WithHint(fmt.Errorf("did not %s another member's job %q", verb, text),
 		"to do so without a question, name it as MEMBER/NAME, or by its ID")
+}
+
+// nameJobsInHint makes an error's hint call jobs by their names. A hint for another node keeps their IDs.
+func (x *invocation) nameJobsInHint(err error) error {
+	given, hasHint := errors.AsType[*clierr.HintError](err)
+	if !hasHint || given.Remote || x.ownNode != nil {
+		return err
+	}
+	return clierr.WithHint(err, resolve.WithJobNames(x.ctx, x.node, given.Hint))
 }
 
 // findJob resolves a job's name or ID.

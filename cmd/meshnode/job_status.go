@@ -25,14 +25,17 @@ import (
 )
 
 func newJobStatus(a *app) *cobra.Command {
-	return a.define(command{
+	var verbose bool
+	cmd := a.define(command{
 		use:   "status JOB",
-		short: "Show a job's progress",
-		details: `The output covers the job's tasks, workers and coordinators (stewards), and why it failed
-or is waiting. A job is pending, running, provisional (finished but not fully replicated),
-succeeded, ended (with failed commands), failed or cancelled. In JSON, both succeeded and
-ended are final. For its history, use meshnode job explain.`,
-		example: "meshnode job status JOB\nmeshnode job status JOB --json | jq .workers",
+		short: "Show how a job is doing, and what to do next",
+		details: `On a terminal, status says what ran, where, and how it ended or why it waits. With --verbose
+or in a pipe, it also covers the job's tasks, workers and coordinators (stewards).
+
+A job is pending, running, provisional (finished but not fully replicated), succeeded,
+ended (with failed commands), failed or cancelled. In JSON, both succeeded and ended are
+final. For its history, use meshnode job explain.`,
+		example: "meshnode job status JOB\nmeshnode job status JOB --verbose\nmeshnode job status JOB --json | jq .workers",
 		args:    exactly(1, "one job"),
 		json:    true,
 		onNode: onJob(api.UseRead, func(x *invocation, job protocol.CID) error {
@@ -44,8 +47,11 @@ ended are final. For its history, use meshnode job explain.`,
 			if err != nil || x.json {
 				return x.printJSON(st, err)
 			}
-			defer notice.PrintLeftOut(x.stderr, overview.LeftOutOfFailed(st))
-			defer result.WarnModules(x.ctx, x.node, st, os.Stderr)
+			result.WarnModules(x.ctx, x.node, st, os.Stderr)
+			if !verbose && render.IsTerminal(os.Stdout) {
+				return x.printBrief(st)
+			}
+			notice.PrintLeftOut(x.stderr, overview.LeftOutOfFailed(st))
 			known := x.names()
 			d := render.Describe(st, known)
 			rows := jobFacts(st, d, known)
@@ -60,6 +66,8 @@ ended are final. For its history, use meshnode job explain.`,
 			return x.printf("\n%s\n", strings.TrimRight(d.Trouble, "\n"))
 		}),
 	})
+	cmd.Flags().BoolVarP(&verbose, "verbose", "v", false, "show all that is known, as in a pipe")
+	return cmd
 }
 
 // jobStatus returns a job's status with its changed outcomes. Most jobs can have none, and need no further query.

@@ -39,7 +39,7 @@ var areas = []area{
 	{commands: "help.go service.go suggest.go testnet.go version.go", dir: cli, files: "demo node/service testmesh ui/help"},
 	{commands: "image.go", dir: cli, files: "jobs/pull oci", e2e: "e2e_image*"},
 	{commands: "invite*.go member*.go peer.go usage.go", dir: cli, files: "node/provision", e2e: "e2e_addresses* e2e_people* e2e_ssh* join_* removed_*"},
-	{commands: "job*.go", dir: cli, files: "ui/explain", e2e: "e2e_explain* e2e_schedule* e2e_submit*"},
+	{commands: "job*.go", dir: cli, files: "ui/brief ui/explain", e2e: "e2e_explain* e2e_schedule* e2e_submit*"},
 	{commands: "join.go sort*.go", e2e: "e2e_sort* e2e_tables*"},
 	{commands: "locations.go urls.go", dir: cli, files: "remote", e2e: "e2e_urls*"},
 	{commands: "replicas.go", e2e: "e2e_service*"},

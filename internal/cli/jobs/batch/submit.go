@@ -10,6 +10,7 @@ import (
 	"io"
 	"os"
 
+	"github.com/meshnode/meshnode/internal/cli/args/resolve"
 	"github.com/meshnode/meshnode/internal/cli/frontend/pipeline"
 	"github.com/meshnode/meshnode/internal/cli/frontend/script"
 	"github.com/meshnode/meshnode/internal/cli/jobs/submit"
@@ -129,7 +130,11 @@ func follow(ctx context.Context, c *localapi.Client, s submitted, out Output) er
 func detach(ctx context.Context, home config.Home, c *localapi.Client, s submitted, out Output) error {
 	returnsChanges := s.description.Job.Flat || s.description.Job.Project
 	if returnsChanges && !s.job.Spec.Kind().Traits().Standing {
-		fmt.Fprintf(out.Stderr, "meshnode: when the job has ended, fetch its files with: meshnode job result %s --files DIR\n", s.id)
+		fetch := fmt.Sprintf("meshnode job result %s --files DIR", s.id)
+		if s.description.Job.Spec.Name != "" { // by then, the next run of the script may have taken a default name
+			fetch = resolve.WithJobNames(ctx, c, fetch)
+		}
+		fmt.Fprintln(out.Stderr, "meshnode: when the job has ended, fetch its files with: "+fetch)
 	}
 	if s.job.Spec.Access.Port != 0 {
 		fmt.Fprintf(out.Stderr, "meshnode: reach its port with: %s forward %s\n", home.Command(), s.id)

@@ -31,8 +31,8 @@ func ConfirmSize(ctx context.Context, err error, stdin io.Reader, stderr io.Writ
 	return nil
 }
 
-// EndReport ends a report on a job with what that was sent without, if it has failures. Err is the report's error,
-// which the caller has yet to print.
+// EndReport adds to the error of a report on a job what that job was sent without, if it has failures. The caller has
+// yet to print the error.
 func EndReport(ctx context.Context, c *localapi.Client, job protocol.CID, err error, stderr io.Writer) error {
 	if ctx.Err() != nil || advice.IsDisconnected(err) || errors.Is(err, api.ErrUnknownJob) {
 		return err

@@ -31,10 +31,10 @@ import (
 	"github.com/meshnode/meshnode/protocol"
 )
 
-// PrintError prints err and its hint.
+// PrintError prints any note on what a job lacked, then err, and then its one hint.
 func PrintError(w io.Writer, home config.Home, err error) {
 	if failed, ok := errors.AsType[*leftOutError](err); ok {
-		defer notice.PrintLeftOut(w, failed.left)
+		notice.PrintLeftOut(w, failed.left)
 	}
 	if err == nil || errors.As(err, new(*clierr.PrintedError)) {
 		return

@@ -10,7 +10,7 @@ type leftOutError struct {
 
 func (e *leftOutError) Unwrap() error { return e.error }
 
-// WithLeftOut makes PrintError end with notice.PrintLeftOut. It returns nil if err is nil.
+// WithLeftOut makes PrintError begin with notice.PrintLeftOut. It returns nil if err is nil.
 func WithLeftOut(err error, left protocol.LeftOut) error {
 	if err == nil || len(left) == 0 {
 		return err

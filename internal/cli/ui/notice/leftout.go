@@ -9,11 +9,11 @@ import (
 	"github.com/meshnode/meshnode/protocol"
 )
 
-// PrintLeftOut ends the report of a failed job with what it was not given, and with the flags that send that.
+// PrintLeftOut says what a failed job was not given, and which flags send that. It precedes the error.
 func PrintLeftOut(w io.Writer, left protocol.LeftOut) {
-	prefix := "meshnode: "
+	prefix := "meshnode: note: "
 	for _, line := range overview.ReportLeftOut(left) {
 		fmt.Fprintln(w, prefix+render.Printable(line))
-		prefix = "hint: "
+		prefix = "  "
 	}
 }

@@ -54,7 +54,7 @@ func TestFailureOffersSecretsLastAndNoFlagForCredentials(t *testing.T) {
 		{Kind: protocol.OmitVariables, Names: []string{"LR"}},
 	})
 	const want = "choose from: --file .git --env LR\n" +
-		"hint: if the job needs a credential, run meshnode secret set NAME, and add --secret NAME\n"
+		"  if the job needs a credential, run meshnode secret set NAME, and add --secret NAME\n"
 	if !strings.HasSuffix(got.String(), want) || !strings.Contains(got.String(), ".git (Git's history)") {
 		t.Errorf("got %q", &got)
 	}
