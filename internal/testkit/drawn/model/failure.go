@@ -54,8 +54,8 @@ const (
 // Failure is one broken promise.
 type Failure struct {
 	Rule Rule
-	// Traits are the features and circumstances of the failure, in alphabetical order. They tell a known failure from
-	// a new one under the same rule.
+	// Traits are the features and circumstances of the failure, in alphabetical order. They tell apart the failures
+	// of one rule.
 	Traits []string
 	Detail string
 }

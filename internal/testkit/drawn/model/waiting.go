@@ -149,7 +149,8 @@ func (q queue) checkMessages(samples []Sample) []Failure {
 	return nil
 }
 
-// NoteRead records that a user has read a job's result and logs, which costs messages that no waiting job has caused.
+// NoteRead records that a user has read a job's result and logs, or has begun to poll its status. That costs messages
+// that no waiting job has caused.
 func (m *Mesh) NoteRead(now time.Time) { m.reads = append(m.reads, now) }
 
 // isSteady reports whether no job has arrived during a period, no run has begun or ended, and no result was read.

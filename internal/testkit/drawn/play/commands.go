@@ -113,6 +113,7 @@ func (p *player) freeTerminal() {
 
 // waitUntil reports whether a condition holds before the limit has passed without progress.
 func (p *player) waitUntil(limit time.Duration, holds func() bool) bool {
+	p.mesh.NoteRead(time.Now()) // the first polls follow each other closely
 	began := time.Now()
 	progressed := began
 	for pause := 100 * time.Millisecond; !holds(); pause = min(2*pause, p.longestPause()) {
