@@ -7,7 +7,6 @@ package envplan
 import (
 	"context"
 	"fmt"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -200,8 +199,8 @@ func (p *planner) mayUsePython() bool {
 	if slices.ContainsFunc(slices.Concat(p.request.Words, p.script.programs), isPython) {
 		return true
 	}
-	entries, _ := os.ReadDir(p.request.Dir) // sending the project reports the error
-	return slices.ContainsFunc(entries, func(e os.DirEntry) bool { return isPython(e.Name()) })
+	entries, _ := p.request.Listing.Entries(p.request.Dir) // sending the project reports the error
+	return slices.ContainsFunc(entries, func(e project.Entry) bool { return isPython(e.Name) })
 }
 
 func (p *planner) sentPaths() (paths []string) {
