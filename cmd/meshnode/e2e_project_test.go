@@ -150,10 +150,11 @@ func failuresNameWhatWasLeftOut(t *testing.T, a, other *process, dir string) {
 		"job retry --wait JOB", "submit --wait --project -- false", "each --project false ::: 1",
 	} {
 		out, _ := other.in(dir, strings.Fields(strings.Replace(command, "JOB", job, 1))...).CombinedOutput() // some fail
-		lines := strings.Split(strings.TrimSpace(string(out)), "\n")
-		flags, last := lines[max(0, len(lines)-2)], lines[len(lines)-1]
+		note, rest, hasNote := strings.Cut(string(out), "--secret NAME\n")
+		_, flags, _ := strings.Cut(note, "--project=all, or choose from:")
 		offersFiles := strings.Contains(flags, "--file .git ") && strings.Contains(flags, "--file data ")
-		if !strings.Contains(flags, "--project=all") || !offersFiles || !strings.HasSuffix(last, "--secret NAME") {
+		endsWithError := !strings.Contains(note, "hint: ") && strings.Count(rest, "hint: ") <= 1
+		if !hasNote || !offersFiles || !endsWithError {
 			t.Errorf("%s printed:\n%s", command, out)
 		}
 	}
