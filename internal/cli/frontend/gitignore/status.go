@@ -25,7 +25,7 @@ func namesRepository(variable string) bool {
 }
 
 // Commit returns the commit that the repository of an absolute directory has checked out, and whether any files that
-// Git does not ignore differ from it. The commit is "" if there is none, or if git cannot tell.
+// Git does not ignore differ from it. It returns "" if the repository has no commit, or if git fails.
 func Commit(dir string) (commit string, hasChanges bool) {
 	top, inRepository := FindTop(dir)
 	if !inRepository {

@@ -118,7 +118,10 @@ func (p Plan) provenance() shellcmd.Provenance {
 	envs := p.Environments
 	environment := cmp.Or(strings.Join(envs.Paths, ", "), envs.Source)
 	// A worker refuses text that is not UTF-8, which Cut also removes.
-	o := shellcmd.Provenance{Project: protocol.Cut(envs.Project, maxProvenance), Environment: protocol.Cut(environment, maxProvenance)}
+	o := shellcmd.Provenance{
+		Project:     protocol.Cut(envs.Project, maxProvenance),
+		Environment: protocol.Cut(environment, maxProvenance),
+	}
 	if envs.Project != "" {
 		o.Commit, o.HasChanges = gitignore.Commit(envs.Project)
 	}
