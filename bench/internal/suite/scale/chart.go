@@ -12,9 +12,9 @@ import (
 
 // The chart's layout, in pixels.
 const (
-	chartWidth, chartHeight = 760, 440
+	chartWidth, chartHeight = 820, 456
 	plotLeft, plotRight     = 56, 530
-	plotTop, plotBottom     = 80, 384
+	plotTop, plotBottom     = 96, 400
 	labelHeight             = 17
 	maxGridLines            = 8
 )
@@ -40,8 +40,9 @@ text { font: 13px system-ui, "Segoe UI", Helvetica, Arial, sans-serif; fill: #1f
 var palette = []string{"#2f81f7", "#e16f24", "#2da44e", "#a371f7", "#db61a2", "#1b9aaa", "#bf8700"}
 
 type point struct {
-	nodes   int
-	speedup float64
+	nodes       int
+	speedup     float64
+	least, most float64 // of single trials
 }
 
 // curve is the speed-up of one workload. It has at least two points, in the order of their nodes.
@@ -59,7 +60,8 @@ func curvesOf(all results) (curves []curve) {
 		c := curve{title: w.title, color: palette[i%len(palette)]}
 		for _, of := range all.rows(w.name) {
 			if speedup := all.speedup(of); of.System == meshName && !math.IsNaN(speedup) {
-				c.points = append(c.points, point{of.Nodes, speedup})
+				least, most := all.speedupRange(of)
+				c.points = append(c.points, point{of.Nodes, speedup, least, most})
 			}
 		}
 		if len(c.points) > 1 {
@@ -87,7 +89,7 @@ func drawChart(all results) ([]byte, error) {
 	for _, curve := range curves {
 		for _, p := range curve.points {
 			c.nodes = append(c.nodes, p.nodes)
-			c.top = max(c.top, float64(p.nodes), math.Ceil(p.speedup))
+			c.top = max(c.top, float64(p.nodes), math.Ceil(p.most))
 		}
 	}
 	slices.Sort(c.nodes)
@@ -100,6 +102,7 @@ func drawChart(all results) ([]byte, error) {
 	c.add(`<rect class="page" width="%d" height="%d" rx="6"/>`, chartWidth, chartHeight)
 	c.add(`<text class="title" x="24" y="32">Speed-up over one machine</text>`)
 	c.add(`<text class="note" x="24" y="53">The machines are emulated on one computer, %s.</text>`, describeShares(all))
+	c.add(`<text class="note" x="24" y="70">Bars and parentheses show the range of the trials.</text>`)
 	c.drawAxes()
 	for i, y := range c.labelPositions(curves) {
 		c.drawCurve(curves[i], y)
@@ -163,9 +166,13 @@ func (c *chart) drawCurve(curve curve, labelY float64) {
 	for _, p := range curve.points {
 		corners = append(corners, fmt.Sprintf("%.1f,%.1f", c.x(p.nodes), c.y(p.speedup)))
 		c.add(`<circle cx="%.1f" cy="%.1f" r="3.5" fill="%s"/>`, c.x(p.nodes), c.y(p.speedup), curve.color)
+		c.add(`<path d="M%.1f %.1fV%.1f" stroke="%s" stroke-width="7" opacity="0.35"/>`,
+			c.x(p.nodes), c.y(p.least), c.y(p.most), curve.color)
 	}
 	c.add(`<polyline points="%s" fill="none" stroke="%s" stroke-width="2"/>`, strings.Join(corners, " "), curve.color)
-	c.add(`<text class="value" x="%d" y="%.1f" style="fill: %s">%.1f×</text>`,
-		plotRight+12, labelY+4, curve.color, curve.end().speedup)
-	c.add(`<text x="%d" y="%.1f">%s</text>`, plotRight+54, labelY+4, curve.title)
+
+	end, baseline := curve.end(), labelY+4
+	c.add(`<text class="value" x="%d" y="%.1f" style="fill: %s">%.1f×</text>`, plotRight+12, baseline, curve.color, end.speedup)
+	c.add(`<text class="note" x="%d" y="%.1f">(%.1f–%.1f)</text>`, plotRight+50, baseline, end.least, end.most)
+	c.add(`<text x="%d" y="%.1f">%s</text>`, plotRight+120, baseline, curve.title)
 }

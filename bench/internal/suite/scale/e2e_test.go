@@ -49,7 +49,7 @@ func TestSavedRunsAreCombined(t *testing.T) {
 	if err := errors.Join(err, xml.Unmarshal(svg, &image)); err != nil {
 		t.Fatal(err)
 	}
-	for _, want := range []string{"5.0× Python pool", "emulated on one computer, each with 0.1 of a core"} {
+	for _, want := range []string{"5.0× (4.5–5.0) Python pool", "emulated on one computer, each with 0.1 of a core"} {
 		if !strings.Contains(strings.Join(image.Texts, " "), want) {
 			t.Errorf("the chart lacks %q: %q", want, image.Texts)
 		}

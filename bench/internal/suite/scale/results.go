@@ -114,6 +114,18 @@ func (all results) speedup(of row) float64 {
 	return all.seconds(row{of.Case, of.System, 1}) / all.seconds(of)
 }
 
+// speedupRange returns the bounds of a row's speed-up and of those within single trials.
+func (all results) speedupRange(of row) (least, most float64) {
+	speedups := []float64{all.speedup(of)}
+	for _, r := range all {
+		isBase := func(base result) bool { return base.row == row{of.Case, of.System, 1} && base.Run == r.Run }
+		if i := slices.IndexFunc(all, isBase); r.row == of && i >= 0 {
+			speedups = append(speedups, all[i].Seconds/r.Seconds)
+		}
+	}
+	return slices.Min(speedups), slices.Max(speedups)
+}
+
 // tabulate replaces a trial's figures with all columns of the table. Comparisons are between medians, because
 // their two sides may come from different runs of the suite. So they are the same in every trial.
 func tabulate(t *suite.Trial, all results) {
