@@ -117,6 +117,8 @@ func (j *Job) merge(path, ours string) merged {
 	switch {
 	case wasFetched && ours == "": // a missing output is written again
 		return merged{versions: either, why: "fetched-again"}
+	case fetched[j] != nil && ours == "" && j.rewrites(path): // it is an output too, although it has not changed
+		return merged{versions: []string{"", sent}, why: "fetched-again"}
 	case wasFetched && ours == sent: // the user has put it back, to undo the fetch or to repeat it
 		return merged{versions: either, why: "put-back"}
 	case wasFetched && slices.Contains(theirs, ours):
@@ -141,6 +143,12 @@ func (j *Job) merge(path, ours string) merged {
 		return merged{versions: either, isConflict: true, why: "never-sent"}
 	}
 	return merged{versions: []string{ours}, isConflict: true, why: "changed-by-both"}
+}
+
+// rewrites reports whether the job has written a selected file, and left it with the content that was sent.
+func (j *Job) rewrites(path string) bool {
+	writes := func(step program.Step) bool { return step.Writes() && step.Arg == path }
+	return j.selects(path) && j.outcome.end[path] == j.sent[path] && slices.ContainsFunc(j.Script.Steps, writes)
 }
 
 // inheritsFetchedRemoval reports whether a dependency has removed a path, both for the job and in its owner's project.
