@@ -2,6 +2,7 @@ package scheduler
 
 import (
 	"flag"
+	"fmt"
 	"slices"
 	"testing"
 	"time"
@@ -23,28 +24,36 @@ func TestScale(t *testing.T) {
 		{4, 320, 100 * time.Millisecond}, {16, 1280, 100 * time.Millisecond}, {64, 5120, 100 * time.Millisecond}, {256, 20_480, 100 * time.Millisecond},
 		{256, 100_000, time.Second}, {256, 100_000, 100 * time.Millisecond}, {2000, 40_000, 10 * time.Second},
 	} {
-		if c.tasks > *scaleTasks {
-			t.Logf("%d nodes, %d tasks of %v: left out; raise -scale-tasks to run it", c.nodes, c.tasks, c.mean)
-			continue
-		}
-		s := newSim(scenario{
-			seed: 1, class: "scale", size: c.nodes, m: simManifest(c.tasks, 0, false), taskTime: 2 * c.mean,
-			inline: true, bytes: 1, delay: time.Millisecond, ordered: true, limit: time.Hour, region: 256,
+		t.Run(fmt.Sprintf("%d-%d-%v", c.nodes, c.tasks, c.mean), func(t *testing.T) {
+			if c.tasks > *scaleTasks {
+				t.Log("left out; raise -scale-tasks to run it")
+				return
+			}
+			checkScale(t, c.nodes, c.tasks, c.mean)
 		})
-		if err := s.run(); err != nil {
-			t.Fatalf("%+v: %v", c, err)
-		}
-		var received []int
-		total := 0
-		for _, n := range s.nodes {
-			received, total = append(received, n.received), total+n.received
-		}
-		took := s.now.Sub(s.start).Seconds()
-		busy := c.mean.Seconds() * float64(c.tasks) / float64(simHas.Cores*c.nodes) / took
-		t.Logf("%d nodes, %d tasks of %v: %.1f s, %.0f%% busy, %.1f messages per task, %.0f per second at the busiest node",
-			c.nodes, c.tasks, c.mean, took, 100*busy, float64(total)/float64(c.tasks), float64(slices.Max(received))/took)
-		if busy < 0.5 {
-			t.Errorf("%+v: the slots were only %.0f%% busy", c, 100*busy)
-		}
+	}
+}
+
+func checkScale(t *testing.T, nodes, tasks int, mean time.Duration) {
+	s := newSim(scenario{
+		seed: 1, class: "scale", size: nodes, m: simManifest(tasks, 0, false), taskTime: 2 * mean,
+		inline: true, bytes: 1, delay: time.Millisecond, ordered: true, limit: time.Hour, region: 256,
+	})
+	if err := s.run(); err != nil {
+		t.Fatal(err)
+	}
+
+	var received []int
+	total := 0
+	for _, n := range s.nodes {
+		received = append(received, n.received)
+		total += n.received
+	}
+	took := s.now.Sub(s.start).Seconds()
+	busy := mean.Seconds() * float64(tasks) / float64(simHas.Cores*nodes) / took
+	t.Logf("%.1f s, %.0f%% busy, %.1f messages per task, %.0f per second at the busiest node",
+		took, 100*busy, float64(total)/float64(tasks), float64(slices.Max(received))/took)
+	if busy < 0.5 {
+		t.Errorf("the slots were only %.0f%% busy", 100*busy)
 	}
 }
