@@ -5,15 +5,23 @@ import (
 	"fmt"
 	"io"
 	"strconv"
+	"sync"
 
 	"github.com/meshnode/meshnode/internal/core/task/record"
 )
 
 type cat struct{}
 
+type catBuffer [256 << 10]byte
+
+// catBuffers spares a short task the allocation, which would cost more than its work.
+var catBuffers = sync.Pool{New: func() any { return new(catBuffer) }}
+
 func (*cat) run(t Task, out *output, _ io.Writer) error {
+	buffer := catBuffers.Get().(*catBuffer)
+	defer catBuffers.Put(buffer)
 	for _, r := range t.Streams {
-		if _, err := io.CopyBuffer(out.w, r, make([]byte, 256<<10)); err != nil {
+		if _, err := io.CopyBuffer(out.w, r, buffer[:]); err != nil {
 			return err
 		}
 	}
