@@ -121,6 +121,21 @@ func TestWorkBorrowsEveryIdleNode(t *testing.T) {
 	})
 }
 
+func TestJobUsesFullRegion(t *testing.T) {
+	needs.Time(t, "it simulates 256 nodes")
+	const nodes = 256
+	var s nappers
+	simulate(t, s.config(nodes, 1), func(t *testing.T, net *testnet.Net) {
+		time.Sleep(15 * time.Second)
+		began := time.Now()
+		noError(t, napInJob(t.Context(), net.Node(0), 4*nodes))
+		t.Logf("the job takes %v", time.Since(began))
+		if workers := s.takeWorkers(); workers < nodes {
+			t.Errorf("the job uses %d of %d nodes", workers, nodes)
+		}
+	})
+}
+
 func TestBorrowedWorkSurvivesLosses(t *testing.T) {
 	t.Parallel()
 	for kind := range napRunners {
