@@ -37,7 +37,8 @@ func newPeerList(a *app) *cobra.Command {
 over ten minutes, or since this node started). LOAD shows running and queued tasks over
 slots, as in 3+5/4.
 EXEC shows how native commands run: sandbox, sandbox+net (with the network on request),
-full (--allow-exec) or no. PERSON, REGION, PORTABLE and LABELS appear only when in use.
+full (--allow-exec) or no. It is yes if that is unknown, as it may be in other regions.
+PERSON, REGION, PORTABLE and LABELS appear only when in use.
 
 LINK shows whether the connection is direct, relayed by a member or through a proxy, or why
 it is missing. It appears with --wide, and whenever some link is not direct.`,

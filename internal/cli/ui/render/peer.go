@@ -104,6 +104,8 @@ func ExecMode(p api.Peer) string {
 		return "-"
 	case !slices.Contains(p.Kinds, protocol.Exec):
 		return "no"
+	case !p.Sandbox && !p.Self && p.LastSeen == nil: // only the member itself tells of its sandbox
+		return "yes"
 	case !p.Sandbox:
 		return "full"
 	case p.SandboxNetwork:
