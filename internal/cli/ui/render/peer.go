@@ -104,7 +104,7 @@ func ExecMode(p api.Peer) string {
 		return "-"
 	case !slices.Contains(p.Kinds, protocol.Exec):
 		return "no"
-	case !p.Sandbox && !p.Self && p.LastSeen == nil: // only the member itself tells of its sandbox
+	case !p.Sandbox && !p.Self && p.LastSeen == nil: // only the member itself reports its sandbox
 		return "yes"
 	case !p.Sandbox:
 		return "full"
