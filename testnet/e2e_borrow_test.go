@@ -164,10 +164,14 @@ func checkBorrowedWork(t *testing.T, kind string, nodes int) {
 			t.Errorf("%d of %d nodes work", workers, nodes)
 		}
 
+		rounds, tasks := 3, 3*nodes/regions
+		if kind == "map" { // its calls take turns with tasks
+			rounds, tasks = 1, 1
+		}
 		began := time.Now()
-		noError(t, napInJob(ctx, net.Node(lender), 1))
-		if waited := time.Since(began) - napTime; waited > napTime+napTime/4 {
-			t.Errorf("a region's own task has waited for %v", waited)
+		noError(t, napInJob(ctx, net.Node(lender), tasks))
+		if waited := time.Since(began) - time.Duration(rounds)*napTime; waited > napTime+napTime/4 {
+			t.Errorf("a region's own job has waited for %v", waited)
 		}
 
 		var near, far []int

@@ -85,7 +85,7 @@ func (f *forecast) fairCount(t *ticket, later []*ticket) int {
 
 	l := &f.w.waitlist
 	for _, x := range later {
-		if x.owner.givesWay != t.owner.givesWay || l.level(x) != l.level(t) {
+		if x.owner.givesWay != t.owner.givesWay || x.foreign != t.foreign || l.level(x) != l.level(t) {
 			break
 		}
 		if x.owner == t.owner || f.passesOver(x) {

@@ -97,3 +97,24 @@ func TestSlotsThatBecomeFreeTogetherAreShared(t *testing.T) {
 		}
 	}
 }
+
+func TestOtherRegionGetsOnlyIdleSlots(t *testing.T) {
+	c := &crowd{
+		T: t, w: NewWorker(8, gib, rand.New(rand.NewPCG(1, 1))), now: noon,
+		needs: map[peer.ID]protocol.Needs{}, starts: map[peer.ID]int{},
+	}
+	c.w.IsForeign = func(id peer.ID) bool { return id == "far" }
+	c.offer("far")
+	for range 24 {
+		c.offer("near")
+		c.offer("far")
+		c.now = c.now.Add(time.Second)
+		oldest := c.running[0]
+		c.running = c.running[1:]
+		c.perform(c.w.Ended(c.now, oldest.Job, oldest.Task, 8*time.Second))
+		c.w.Told(oldest.Job, oldest.Task)
+	}
+	if c.starts["far"] != 8 || c.starts["near"] != 24 {
+		t.Errorf("the starts are %v, want 8 of the other region and then only the node's own", c.starts)
+	}
+}

@@ -19,6 +19,7 @@ type ticket struct {
 	demand
 	large    bool          // smaller tasks could starve it
 	holds    bool          // it may hold room on this node
+	foreign  bool          // its job belongs to another region
 	tasks    int           // how many it stands for
 	limit    time.Duration // the longest that each may run; 0 if unknown
 	owner    owner
@@ -51,7 +52,8 @@ func (t *ticket) key() ticketKey { return ticketKey{t.of.job, t.owner.scripts} }
 
 // waitlist keeps tickets in the order in which they are served: by priority, then by fair share, then by
 // their due times. Only scripts have a priority. Other tickets compete with the most urgent scripts.
-// The tickets of preemptible scripts follow all others, in the same order among themselves.
+// The tickets of preemptible scripts follow all others, and within both parts those of other regions come last. Each
+// of these groups has the same order.
 //
 // Invariants:
 //   - The order depends on the ranks of the shares, on top and on lead. A change of those sorts again.
@@ -102,6 +104,7 @@ func (l *waitlist) level(t *ticket) int {
 func (l *waitlist) compare(a, b *ticket) int {
 	return cmp.Or(
 		lists.TrueFirst(!a.owner.givesWay, !b.owner.givesWay),
+		lists.TrueFirst(!a.foreign, !b.foreign),
 		cmp.Compare(l.level(b), l.level(a)), lists.TrueFirst(a == l.lead, b == l.lead), cmp.Compare(a.share.rank, b.share.rank), a.due.Compare(b.due),
 	)
 }

@@ -52,6 +52,9 @@ const (
 // tasks of a span wait with the running one, and return to the queue if they are recalled. The node's
 // heartbeats claim all of these, except those that it has returned.
 type Worker struct {
+	// IsForeign, if set, reports whether a coordinator is in another region. Its jobs wait for those of this region.
+	IsForeign func(peer.ID) bool
+
 	slots  int
 	memory int64 // the bytes that tasks may reserve
 	pool   *alloc.Pool

@@ -81,6 +81,7 @@ func newLoop(d *deps) *loop {
 		granted: map[uint64]chan struct{}{}, seated: map[jobTask]context.CancelCauseFunc{},
 	}
 	l.clocks = &clocksync.Sync{Clock: l.clock, Loop: l.Queue, Cluster: d.Cluster, Group: d.Group, Logger: d.Logger}
+	l.worker.IsForeign = d.Cluster.IsRemote
 	l.loans = loans{loop: l, workers: map[peer.ID]*borrowed{}}
 	l.members = memberView{deps: d, open: &l.open}
 	l.dispatcher = dispatcher{deps: d, loop: l}
