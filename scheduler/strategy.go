@@ -51,8 +51,8 @@ func (sel *selector) candidates(now time.Time, k protocol.Key, capable []Node) [
 	failed := ruling.Tried
 	capable = member.WithMemory(sel.retries.admitted(now, k, capable), ruling.Memory)
 	open := sel.askable(now, k.Stage, capable)
-	if fresh := slices.DeleteFunc(slices.Clone(open), func(n Node) bool { return failed[n.ID] }); len(fresh) > 0 {
-		open = fresh
+	if slices.ContainsFunc(open, func(n Node) bool { return !failed[n.ID] }) {
+		open = slices.DeleteFunc(open, func(n Node) bool { return failed[n.ID] })
 	}
 	if len(open) > 0 && len(failed) == 0 {
 		g := sel.router.surveyFor(now, k, open, capable)
@@ -138,6 +138,10 @@ func (sel *selector) runLocally(k protocol.Key, open []Node) []Node {
 
 // nearFirst moves up to n of the nodes in near to the front.
 func nearFirst(nodes []Node, near []peer.ID, n int) []Node {
+	if len(near) == 0 {
+		return nodes
+	}
+
 	var out, rest []Node
 	for _, x := range nodes {
 		if len(out) < n && slices.Contains(near, x.ID) {
@@ -152,15 +156,23 @@ func nearFirst(nodes []Node, near []peer.ID, n int) []Node {
 // sortByLoad sorts nodes by ascending load, using their hints and the known claims. It adds jitter,
 // so that many coordinators do not all ask the same nodes.
 func (sel *selector) sortByLoad(nodes []Node) {
-	score := make(map[peer.ID]float64, len(nodes))
-	for _, n := range nodes {
-		load := float64(sel.loadOf(&n)) / float64(max(1, n.Slots))
+	score := make([]float64, len(nodes))
+	order := make([]int, len(nodes)) // nodes are too large to move while sorting
+	for i := range nodes {
+		n := &nodes[i]
+		load := float64(sel.loadOf(n)) / float64(max(1, n.Slots))
 		if n.ID == sel.backoffs.lastFree {
 			load -= 0.5
 		}
-		score[n.ID] = load + sel.rng.Float64()/2
+		score[i] = load + sel.rng.Float64()/2
+		order[i] = i
 	}
-	sorting.StableBy(nodes, func(a, b Node) int { return cmp.Compare(score[a.ID], score[b.ID]) })
+	slices.SortFunc(order, func(i, j int) int { return cmp.Or(cmp.Compare(score[i], score[j]), cmp.Compare(i, j)) })
+
+	unsorted := slices.Clone(nodes)
+	for to, from := range order {
+		nodes[to] = unsorted[from]
+	}
 }
 
 // bidder is the state of one bid while tasks are being distributed.
