@@ -153,8 +153,8 @@ func (s *sim) live() []peer.ID {
 	return out
 }
 
-// lookEvery is the number of events between checks for the job's end. A check costs more than an
-// event.
+// lookEvery is the least number of events between checks for the job's end. A check costs about as much as one
+// event for each node.
 const lookEvery = 64
 
 // run advances time until all live coordinators agree on the job's end, or the job is overdue. It
@@ -172,7 +172,7 @@ func (s *sim) run() error {
 		if s.seen.broken != nil {
 			return s.seen.broken
 		}
-		if handled++; handled%lookEvery == 0 && s.over() {
+		if handled++; handled%max(lookEvery, len(s.ids)) == 0 && s.over() {
 			break
 		}
 	}
