@@ -45,6 +45,8 @@ func TestStatusOnTerminal(t *testing.T) {
 	older := a.expect(dir, 0, "", "submit", "--name", "twice", "train.sh", "1")
 	a.expect(dir, 0, "", "submit", "--name", "twice", "--wait", "train.sh", "0")
 	shows(older, "job retry "+older)
+	a.must("job", "retry", older)
+	shows(older, "see its retry", "job status twice-retry1")
 
 	a.expect(dir, 0, "", "submit", "--name", "sweep", "--preemptible", "--", "echo ready; sleep 1000")
 	eventually(t, "the script runs", func() bool { return strings.Contains(a.must("job", "logs", "sweep"), "\nready") })

@@ -6,12 +6,14 @@ import (
 	"sync"
 	"time"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/cli/args/resolve"
 	"github.com/meshnode/meshnode/internal/cli/ui/brief"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/internal/core/job/overview"
 	"github.com/meshnode/meshnode/internal/core/job/recap"
 	"github.com/meshnode/meshnode/node"
+	"github.com/meshnode/meshnode/protocol"
 )
 
 const (
@@ -47,6 +49,9 @@ func (x *invocation) describeBriefly(st node.JobStatus) brief.Job {
 			}
 		})
 	}
+	if st.Commands && brief.EndedBadly(st) {
+		queries.Go(func() { j.Retry = x.latestRetry(ctx, st) })
+	}
 	if overview.InProgress(st) {
 		queries.Go(func() { j.Script = overview.ReadScript(ctx, x.node, st.Job, overview.Script{}) })
 	}
@@ -63,4 +68,19 @@ func (x *invocation) describeBriefly(st node.JobStatus) brief.Job {
 	}
 	queries.Wait()
 	return j
+}
+
+// latestRetry returns the newest job that retries an ended one, or the zero CID.
+func (x *invocation) latestRetry(ctx context.Context, st node.JobStatus) protocol.CID {
+	var query api.JobQuery
+	if st.Started != nil {
+		query.Since = *st.Started
+	}
+	list, _ := x.node.FindJobs(ctx, query)
+	for _, later := range list.Jobs {
+		if later.RetryOf == st.Job {
+			return later.Job
+		}
+	}
+	return ""
 }

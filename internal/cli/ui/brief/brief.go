@@ -31,7 +31,7 @@ const (
 	commitLength = 12
 )
 
-// Job has all that is known about a job. The last four fields may be zero.
+// Job has all that is known about a job. The last five fields may be zero.
 type Job struct {
 	Status  api.JobStatus
 	Names   render.Names
@@ -42,6 +42,7 @@ type Job struct {
 	Files   recap.Listing
 	Failure api.CommandFailure // the first
 	Script  overview.Script
+	Retry   protocol.CID // the latest
 }
 
 // Rows returns the status. Its commands call the job by its ID.
@@ -280,13 +281,14 @@ func (j Job) files() string {
 func (j Job) next() (rows render.Facts) {
 	st := j.Status
 	_, remedy := render.Waiting(st, j.Names)
-	hasFailed := st.State == protocol.StateFailed || st.State.Ended() && st.CommandsFailed > 0
 	switch {
 	case render.WasReplaced(st):
 		rows.Add("next", "see its successor: "+j.Program+" job status "+st.Service.Successor.String())
 	case st.Schedule.Repeats():
 		rows.Add("next", "list its runs: "+j.command("runs"))
-	case hasFailed || st.State == protocol.StateCancelled:
+	case j.Retry.Defined():
+		rows.Add("next", "see its retry: "+j.Program+" job status "+j.Retry.String())
+	case EndedBadly(st):
 		rows.Add("next", "read its log: "+j.command("logs"))
 		if st.Commands && st.Service == nil {
 			rows.Add("then", j.retry())
@@ -309,6 +311,11 @@ func (j Job) next() (rows render.Facts) {
 		rows.Add("next", "follow it: "+j.command("logs -f"))
 	}
 	return rows
+}
+
+// EndedBadly reports whether a job has failed or was canceled, or has ended with a failed command.
+func EndedBadly(st api.JobStatus) bool {
+	return st.State == protocol.StateFailed || st.State == protocol.StateCancelled || st.State.Ended() && st.CommandsFailed > 0
 }
 
 // retry says how to run a job's commands again, with the flag without which they would fail as before.

@@ -13,7 +13,10 @@ import (
 	"github.com/meshnode/meshnode/protocol"
 )
 
-var id = protocol.NewCID(protocol.CodecDagCBOR, []byte("job"))
+var (
+	id    = protocol.NewCID(protocol.CodecDagCBOR, []byte("job"))
+	retry = protocol.NewCID(protocol.CodecDagCBOR, []byte("retry"))
+)
 
 func queuedScript() Job {
 	now := time.Now()
@@ -69,6 +72,13 @@ func TestRows(t *testing.T) {
 				j.Failure = api.CommandFailure{Reason: "exit status 3", Stderr: "ValueError"}
 			},
 			[]string{"state: failed after 5", "exit status 3", "it printed: ValueError", "next: read its log", "fix: meshnode job retry JOB"},
+		},
+		"retried": {
+			func(j *Job) {
+				j.end(protocol.StateFailed)
+				j.Retry = retry
+			},
+			[]string{"state: failed", "next: see its retry: meshnode job status " + retry.String()},
 		},
 		"timed out": {
 			func(j *Job) {
