@@ -315,7 +315,10 @@ func (j Job) next() (rows render.Facts) {
 
 // EndedBadly reports whether a job has failed or was canceled, or has ended with a failed command.
 func EndedBadly(st api.JobStatus) bool {
-	return st.State == protocol.StateFailed || st.State == protocol.StateCancelled || st.State.Ended() && st.CommandsFailed > 0
+	if st.State == protocol.StateFailed || st.State == protocol.StateCancelled {
+		return true
+	}
+	return st.State.Ended() && st.CommandsFailed > 0
 }
 
 // retry says how to run a job's commands again, with the flag without which they would fail as before.
