@@ -19,6 +19,7 @@ type scenario struct {
 	joiners  int
 	region   int           // if set, a worker sees only that many nodes, and the coordinators
 	taskTime time.Duration // the maximum, on a node of normal speed
+	joinTime time.Duration // if set, replaces taskTime for concat tasks
 	inline   bool          // receipts carry their results
 	bytes    int64         // of a result
 	limit    time.Duration // L1: from the last fault to the end

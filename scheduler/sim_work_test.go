@@ -131,9 +131,14 @@ func (n *simNode) run(e Start) time.Duration {
 	s.seen.started(n, e.Task)
 	n.lifeBegins()
 	n.running[e.Task] = true
-	took := time.Duration(float64(s.upTo(s.taskTime)+time.Millisecond) * n.speed)
+	isConcat := s.m.Stages[e.Task.Stage].Kind == protocol.ConcatStage
+	longest := s.taskTime
+	if isConcat && s.joinTime > 0 {
+		longest = s.joinTime
+	}
+	took := time.Duration(float64(s.upTo(longest)+time.Millisecond) * n.speed)
 	// A backup run needs a finished task to compare with, so a program's first task always ends.
-	rescuable := e.Task.Index > 0 || s.m.Stages[e.Task.Stage].Kind == protocol.ConcatStage
+	rescuable := e.Task.Index > 0 || isConcat
 	if s.stuck > 0 && s.rng.IntN(4) == 0 && rescuable {
 		s.stuck--
 		took = 24 * time.Hour // unless another node finishes it and this one is released
