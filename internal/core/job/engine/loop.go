@@ -130,10 +130,7 @@ func (l *loop) run(ctx context.Context) {
 			continue
 		case <-changed:
 			changed = l.Cluster.Changed()
-			l.members.refreshed = (time.Time{})
-			if len(l.open.byID) > 0 {
-				l.refresh(l.now())
-			}
+			l.membersChanged(l.now())
 		case <-timer.C:
 		}
 		l.tick(l.now())
@@ -376,6 +373,15 @@ func (l *loop) refresh(now time.Time) {
 	}
 	for j := range jobs() {
 		l.reassign(now, j)
+	}
+}
+
+// membersChanged outdates the view of the members. Without an open job, it is refreshed only when a job needs it,
+// because each of a forming region's nodes would otherwise list all members for each one that joins.
+func (l *loop) membersChanged(now time.Time) {
+	l.members.refreshed = time.Time{}
+	if len(l.open.byID) > 0 {
+		l.refresh(now)
 	}
 }
 
