@@ -32,28 +32,31 @@ func NewKeeping() *Keeping {
 // Of returns the first n nodes of [Keepers] for each bucket.
 func (k *Keeping) Of(members []peer.ID, n int) [protocol.EntryBuckets][]peer.ID {
 	var out [protocol.EntryBuckets][]peer.ID
-	for _, id := range members {
+	weights := make([]*[protocol.EntryBuckets]uint64, len(members))
+	for i, id := range members {
 		if k.weights[id] == nil {
 			k.weights[id] = bucketWeights(id)
 		}
+		weights[i] = k.weights[id]
 	}
 	for id := range k.weights {
 		if len(k.weights) > 2*len(members) && !slices.Contains(members, id) {
 			delete(k.weights, id)
 		}
 	}
+	var top []int // indexes into members
 	for bucket := range out {
-		var top []peer.ID
-		for _, id := range members {
-			at, _ := slices.BinarySearchFunc(top, id, func(a, b peer.ID) int {
-				return cmp.Compare(k.weights[b][bucket], k.weights[a][bucket])
-			})
-			if at < n {
-				top = slices.Insert(top, at, id)
+		heavierFirst := func(a, b int) int { return cmp.Compare(weights[b][bucket], weights[a][bucket]) }
+		top = top[:0]
+		for i := range members {
+			if at, _ := slices.BinarySearchFunc(top, i, heavierFirst); at < n {
+				top = slices.Insert(top, at, i)
 				top = top[:min(n, len(top))]
 			}
 		}
-		out[bucket] = top
+		for _, i := range top {
+			out[bucket] = append(out[bucket], members[i])
+		}
 	}
 	return out
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/meshnode/meshnode/scheduler/internal/lists"
 )
 
-// TestKeepingIsRank checks that Keeping agrees with Keepers forevery bucket.
+// TestKeepingIsRank checks that Keeping agrees with Keepers for every bucket.
 func TestKeepingIsRank(t *testing.T) {
 	k := NewKeeping()
 	var members []peer.ID
