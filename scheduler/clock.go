@@ -20,6 +20,9 @@ const (
 	overdueWait = 5 * time.Second
 	// maxReadings bounds the peers whose clocks are remembered.
 	maxReadings = 1024
+	// agreedFor is how long a clock that was found to be right stays so, unless a peer disagrees. It spares a
+	// coordinator from sorting all readings for each heartbeat.
+	agreedFor = time.Second
 )
 
 // Clock provides the time for absolute deadlines, such as the expiry that another machine wrote
@@ -29,6 +32,7 @@ type Clock struct {
 	peers  int // the number of live peers
 	ahead  map[peer.ID]reading
 	offset time.Duration // the correction in use
+	judged time.Time     // when offset was computed
 	logged bool          // whether the current skew has been logged
 	own    time.Duration // see SetOwn
 }
@@ -56,8 +60,13 @@ func (c *Clock) Heard(now time.Time, from peer.ID, claimed time.Time) []Effect {
 		return nil
 	}
 	// Compare wall clock times, because a monotonic reading is only valid on this machine.
-	c.ahead[from] = reading{claimed.Round(0).Sub(now.Add(c.own).Round(0)), now}
-	c.offset = 0
+	by := claimed.Round(0).Sub(now.Add(c.own).Round(0))
+	c.ahead[from] = reading{by, now}
+	if agrees := c.offset == 0 && by.Abs() <= maxSkew; agrees && now.Sub(c.judged).Abs() < agreedFor {
+		return nil
+	}
+
+	c.offset, c.judged = 0, now
 	if m := c.median(now); m.Abs() > maxSkew {
 		c.offset = m
 	}
