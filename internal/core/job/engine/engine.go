@@ -108,7 +108,7 @@ func New(cfg Config) (*Engine, error) {
 	ld := &loader{deps: d, loop: newLoop(d)}
 	e := &Engine{loader: ld, committer: &committer{ld}}
 	e.sweeper = &sweeper{loader: ld, resumed: make(chan struct{})}
-	cfg.Cluster.OnCapabilities(func(ctx context.Context) { e.loop.Post(ctx, e.loop.membersChanged) })
+	cfg.Cluster.OnCapabilities(func(ctx context.Context) { e.loop.Post(ctx, e.loop.discovered) })
 	e.register(cfg.Cluster.Wire)
 	return e, nil
 }

@@ -130,7 +130,10 @@ func (l *loop) run(ctx context.Context) {
 			continue
 		case <-changed:
 			changed = l.Cluster.Changed()
-			l.membersChanged(l.now())
+			l.members.refreshed = (time.Time{})
+			if len(l.open.byID) > 0 {
+				l.refresh(l.now())
+			}
 		case <-timer.C:
 		}
 		l.tick(l.now())
@@ -376,12 +379,15 @@ func (l *loop) refresh(now time.Time) {
 	}
 }
 
-// membersChanged outdates the view of the members. Without an open job, it is refreshed only when a job needs it,
-// because each of a forming region's nodes would otherwise list all members for each one that joins.
-func (l *loop) membersChanged(now time.Time) {
+// discovered handles the first report of a member's capabilities. A coordinator may be waiting for it. Any other
+// node refreshes its view at its next tick, because it would otherwise list all members for each one that reports.
+func (l *loop) discovered(now time.Time) {
 	l.members.refreshed = time.Time{}
-	if len(l.open.byID) > 0 {
-		l.refresh(now)
+	for j := range l.open.all() {
+		if slices.Contains(j.coordinator.Stewards(), l.id) {
+			l.refresh(now)
+			return
+		}
 	}
 }
 
