@@ -121,7 +121,7 @@ func TestWorkBorrowsEveryIdleNode(t *testing.T) {
 	})
 }
 
-func TestJobUsesFullRegion(t *testing.T) {
+func TestWideJobUsesFullRegion(t *testing.T) {
 	needs.Time(t, "it simulates 256 nodes")
 	const nodes = 256
 	var s nappers
@@ -143,7 +143,7 @@ func TestBorrowedWorkSurvivesLosses(t *testing.T) {
 	}
 }
 
-func TestBorrowedWorkSurvivesLossesOn250Nodes(t *testing.T) {
+func TestWideBorrowedWorkSurvivesLosses(t *testing.T) {
 	needs.Time(t, "it simulates 250 nodes")
 	checkBorrowedWork(t, "job", 250)
 }
