@@ -13,7 +13,7 @@ import (
 var scaleTasks = flag.Int("scale-tasks", 25_000, "the size of the largest job that TestScale runs")
 
 // TestScale prints the figures of docs/design/scale.md. Each run must also pass the checkers, and
-// keep the slots at least half busy.
+// keep the slots at least 85% busy.
 func TestScale(t *testing.T) {
 	needs.Time(t, "it simulates up to 2,000 nodes")
 	for _, c := range []struct {
@@ -54,7 +54,7 @@ func checkScale(t *testing.T, nodes, tasks int, mean time.Duration) {
 	busy := mean.Seconds() * float64(tasks) / float64(simHas.Cores*nodes) / took
 	t.Logf("%.1f s, %.0f%% busy, %.1f messages per task, %.0f per second at the busiest node",
 		took, 100*busy, float64(total)/float64(tasks), float64(slices.Max(received))/took)
-	if busy < 0.5 {
+	if busy < 0.85 {
 		t.Errorf("the slots were only %.0f%% busy", 100*busy)
 	}
 }
