@@ -37,8 +37,8 @@ func TestScale(t *testing.T) {
 func checkScale(t *testing.T, nodes, tasks int, mean time.Duration) {
 	s := newSim(scenario{
 		seed: 1, class: "scale", size: nodes, m: simManifest(tasks, 0, false), taskTime: 2 * mean,
-		joinTime: 100 * time.Millisecond, // a concat task only links results, whatever the program does
-		inline:   true, bytes: 1, delay: time.Millisecond, ordered: true, limit: time.Hour, region: 256,
+		concatTime: 100 * time.Millisecond, // a concat task only links results, whatever the program does
+		inline:     true, bytes: 1, delay: time.Millisecond, ordered: true, limit: time.Hour, region: 256,
 	})
 	if err := s.run(); err != nil {
 		t.Fatal(err)

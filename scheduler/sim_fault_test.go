@@ -12,17 +12,17 @@ import (
 // scenario holds the parameters that a seed selects before a run. The events of the run come from
 // the same seed.
 type scenario struct {
-	seed     uint64
-	class    string
-	m        *protocol.Manifest
-	size     int // nodes at the start
-	joiners  int
-	region   int           // if set, a worker sees only that many nodes, and the coordinators
-	taskTime time.Duration // the maximum, on a node of normal speed
-	joinTime time.Duration // if set, replaces taskTime for concat tasks
-	inline   bool          // receipts carry their results
-	bytes    int64         // of a result
-	limit    time.Duration // L1: from the last fault to the end
+	seed       uint64
+	class      string
+	m          *protocol.Manifest
+	size       int // nodes at the start
+	joiners    int
+	region     int           // if set, a worker sees only that many nodes, and the coordinators
+	taskTime   time.Duration // the maximum, on a node of normal speed
+	concatTime time.Duration // if set, replaces taskTime for concat tasks
+	inline     bool          // receipts carry their results
+	bytes      int64         // of a result
+	limit      time.Duration // L1: from the last fault to the end
 
 	loss, repeat, loseAwards float64
 	delay                    time.Duration

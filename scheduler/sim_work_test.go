@@ -133,8 +133,8 @@ func (n *simNode) run(e Start) time.Duration {
 	n.running[e.Task] = true
 	isConcat := s.m.Stages[e.Task.Stage].Kind == protocol.ConcatStage
 	longest := s.taskTime
-	if isConcat && s.joinTime > 0 {
-		longest = s.joinTime
+	if isConcat && s.concatTime > 0 {
+		longest = s.concatTime
 	}
 	took := time.Duration(float64(s.upTo(longest)+time.Millisecond) * n.speed)
 	// A backup run needs a finished task to compare with, so a program's first task always ends.

@@ -46,7 +46,7 @@ func (s *Service) Returned(ctx context.Context, w task.Work, partial bool, to *w
 			return unreadable(a.id, err)
 		}
 	}
-	to.Files = slices.DeleteFunc(to.Files, func(f workspace.File) bool { return in.removed[f.Name] })
+	to.Drop(in.removed)
 	if in.repeated != "" {
 		to.Warnings = append(to.Warnings, fmt.Sprintf("several commands before the script returned %q, and it got the last one's version", in.repeated))
 	}

@@ -37,8 +37,8 @@ func (s *Source) Note(job protocol.CID, f shellcmd.File) {
 		h.Bases = append(h.Bases, *had)
 	}
 
-	looksSame := had != nil && reflect.DeepEqual(had, f.Version())
-	isPassedOn := looksSame && !f.Removed && !f.Edited
+	looksUnchanged := had != nil && reflect.DeepEqual(had, f.Version())
+	isPassedOn := looksUnchanged && !f.Removed && !f.Edited
 	switch {
 	case !isPassedOn:
 		h.Jobs = []protocol.CID{job}
@@ -49,6 +49,19 @@ func (s *Source) Note(job protocol.CID, f shellcmd.File) {
 		s.Histories = map[string]History{}
 	}
 	s.Histories[f.Name] = h
+}
+
+// Drop moves the files with the given names to s.Dropped. No file may be added afterward.
+func (s *Source) Drop(names map[string]bool) {
+	var kept []File
+	for _, f := range s.Files {
+		if names[f.Name] {
+			s.Dropped = append(s.Dropped, f)
+		} else {
+			kept = append(kept, f)
+		}
+	}
+	s.Files = kept
 }
 
 func hasVersion(all []shellcmd.Version, v *shellcmd.Version) bool {
@@ -76,7 +89,7 @@ func (s *Source) inherit(sent []File, overrides protocol.Overrides, workDir stri
 	overridden := s.overridden(overrides, workDir)
 
 	allReturned := map[string][]File{}
-	for _, f := range s.Files {
+	for _, f := range slices.Concat(s.Files, s.Dropped) {
 		allReturned[f.Name] = append(allReturned[f.Name], f)
 	}
 
@@ -88,7 +101,7 @@ func (s *Source) inherit(sent []File, overrides protocol.Overrides, workDir stri
 		case !isTouched: // it is only on our side
 		case overridden[name]:
 			base[name] = theirs[name]
-		case hasVersion(h.Bases, f.Version()):
+		case hasVersion(h.Bases, f.Version()) && !hasLookalike(f, allReturned[name]):
 			base[name] = sentVersion
 		case isReturned && isCopy(f, returned):
 			theirs[name] = sentVersion
@@ -160,15 +173,33 @@ func listingOf(files map[string]File, version merge.Version) merge.Listing {
 	return l
 }
 
-// isCopy reports whether a sent file has the content of a returned one. A sent file need not have a Path.
+// isCopy reports whether a sent file or link is the same as a returned one, apart from its time.
 func isCopy(sent, returned File) bool {
+	return sent.Exec == returned.Exec && sameContent(sent, returned)
+}
+
+// hasLookalike reports whether a returned file has the size and time of a sent one, but not its content. The clock
+// of a file system ticks only every few milliseconds, so a user and a job can write files with the same time.
+// A job that has started from the lookalike has not started from the sent file.
+func hasLookalike(sent File, returned []File) bool {
+	return slices.ContainsFunc(returned, func(f File) bool {
+		return !f.Edited && looksSame(sent, f) && !sameContent(sent, f) // an edited file has its input's size and time
+	})
+}
+
+// sameContent compares a sent file or link with a returned entry.
+func sameContent(sent, returned File) bool {
 	switch {
-	case returned.Folder, sent.Link != returned.Link, sent.Exec != returned.Exec:
-		return false
-	case sent.Version() != nil && reflect.DeepEqual(sent.Version(), returned.Version()): // fetching keeps the time
-		return true
+	case !sent.IsRegular() || !returned.IsRegular():
+		return looksSame(sent, returned)
+	case sent.Path == "": // the content of a command's own file arrives later, but fetching keeps the time
+		return looksSame(sent, returned)
 	}
-	return sent.Path != "" && disk.SameContent(sent.Path, returned.Path)
+	return disk.SameContent(sent.Path, returned.Path)
+}
+
+func looksSame(a, b File) bool {
+	return a.Version() != nil && reflect.DeepEqual(a.Version(), b.Version())
 }
 
 // surviving returns the entries of one side that a merge has kept, and its directories that no file displaces.

@@ -27,6 +27,9 @@ func TestInherit(t *testing.T) {
 	}
 	removal := func(was File) File { return from(was, File{File: shellcmd.File{Name: was.Name, Removed: true}}) }
 	original, returned, later, edit := file("f", 0, 0), file("f", 1, 1), file("f", 2, 2), file("f", 3, 3)
+	lookalike := file("f", 3, 1) // the user has written it in the same tick as the job
+	disguised := from(original, file("f", 1, 0))
+	disguised.Edited = true
 	executable := original
 	executable.Exec = true
 	dir, inDir := folder("d"), file("d/f", 0, 0)
@@ -51,6 +54,12 @@ func TestInherit(t *testing.T) {
 		"edited and changed":   {[]File{edit}, [][]File{{returned}, {from(returned, later)}}, sinceFirst, "returned:f returned:f conflict:f"},
 		"changed twice":        {[]File{original}, [][]File{{from(original, returned)}, {from(returned, later)}}, nil, "returned:f returned:f"},
 		"fetched and changed":  {[]File{file("f", 1, 9)}, [][]File{{returned}, {from(returned, later)}}, nil, "returned:f returned:f"},
+		"fetched and removed":  {[]File{file("f", 1, 9)}, [][]File{{returned}, {removal(returned)}}, nil, ""},
+		"changed at once":      {[]File{lookalike}, [][]File{{from(original, returned)}}, nil, "returned:f conflict:f"},
+		"at once and again":    {[]File{lookalike}, [][]File{{returned}, {from(returned, later)}}, nil, "returned:f returned:f conflict:f"},
+		"at once and removed":  {[]File{lookalike}, [][]File{{returned}, {removal(returned)}}, nil, "conflict:f"},
+		"job kept the time":    {[]File{original}, [][]File{{disguised}}, nil, "returned:f"},
+		"user kept the time":   {[]File{file("f", 3, 0)}, [][]File{{from(original, original)}}, nil, "sent:f"},
 		"replaced by a retry":  {[]File{edit}, [][]File{{returned}}, protocol.Overrides{{Paths: []string{"f"}}}, "sent:f"},
 		"removed":              {[]File{original}, [][]File{{removal(original)}}, nil, ""},
 		"removed and edited":   {[]File{edit}, [][]File{{removal(original)}}, nil, "conflict:f"},
@@ -61,14 +70,17 @@ func TestInherit(t *testing.T) {
 		"file replaced":        {[]File{file("d", 3, 3)}, [][]File{{dir, inDir}}, nil, "returned:d returned:d/f conflict:d"},
 	} {
 		s := &Source{}
+		removed := map[string]bool{}
 		for i, report := range c.reports {
 			for _, f := range report {
 				s.Note(jobs[i], f.File)
+				removed[f.Name] = f.Removed
 				if !f.Removed {
 					s.Files = append(s.Files, f)
 				}
 			}
 		}
+		s.Drop(removed)
 
 		in := s.inherit(c.sent, c.overrides, ".")
 		var got []string

@@ -37,6 +37,8 @@ type Source struct {
 	Warnings []string
 	// Removed lists the inputs that the run which saved these files had removed.
 	Removed []string
+	// Dropped has the files that one job has returned and a later one has removed; see Drop. No task gets them.
+	Dropped []File
 	// Histories says what the jobs that returned these files did to each path; see Note.
 	Histories map[string]History
 	// Submitted says when those jobs were submitted, as far as that is known.
@@ -100,20 +102,26 @@ func ReadSource(dir, under string) (*Source, error) {
 	}
 	defer index.Close()
 	err = gob.NewDecoder(index).Decode(s)
-	for i := range s.Files {
-		f := &s.Files[i]
-		f.Name = path.Join(under, f.Name)
-		if !filepath.IsAbs(f.Path) {
-			f.content = s.ID + f.Path
-			f.Path = filepath.Join(dir, f.Path)
-		}
-	}
+	s.locate(s.Files, under)
+	s.locate(s.Dropped, under)
 	histories := s.Histories
 	s.Histories = make(map[string]History, len(histories))
 	for name, h := range histories {
 		s.Histories[path.Join(under, name)] = h
 	}
 	return s, err
+}
+
+// locate completes the names and paths of files that were read from the index.
+func (s *Source) locate(files []File, under string) {
+	for i := range files {
+		f := &files[i]
+		f.Name = path.Join(under, f.Name)
+		if !filepath.IsAbs(f.Path) {
+			f.content = s.ID + f.Path
+			f.Path = filepath.Join(s.dir, f.Path)
+		}
+	}
 }
 
 // create creates a private file that must not exist.
