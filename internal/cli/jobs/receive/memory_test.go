@@ -1,6 +1,7 @@
 package receive
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -28,8 +29,9 @@ type localProject struct {
 	dir string
 
 	existing Existing
-	prepare  func(*Receiver) // if set, it gets the Receiver of each fetch
-	isKilled bool            // a fetch does not get to record anything
+	prepare  func(*Receiver)   // if set, it gets the Receiver of each fetch
+	isKilled bool              // a fetch does not get to record anything
+	had      *shellcmd.Version // if set, the task had this version of each sent file, from a dependency
 	last     *Receiver
 }
 
@@ -83,7 +85,7 @@ func (p *localProject) fetch(attempts []protocol.CID, changes ...string) string 
 		}
 		f.Attrs = shellcmd.NewAttrs(0o644, sentAt.Add(time.Hour+time.Duration(i)*time.Second))
 		if original, _ := p.Find(name); original != nil {
-			f.New, f.Was = 0, original.Version
+			f.New, f.Was = 0, cmp.Or(p.had, original.Version)
 		} else if original, _ := p.Find(filepath.Dir(name)); original != nil { // a file has become a directory
 			f.Was = original.Version
 		}
@@ -144,6 +146,18 @@ func TestLaterRunReplacesWhatWasFetched(t *testing.T) {
 
 	t.Setenv("XDG_STATE_HOME", t.TempDir()) // the record is lost
 	p.want(p.fetch(first, "in=4", "out=4"), "edited=2 in=3 other=mine out=3")
+}
+
+func TestEditThatLooksLikeADependencysFileStays(t *testing.T) {
+	p := newProject(t)
+	record, later := dirrecord.Of(p.dir), protocol.JobID([]byte("later"))
+	record.NoteSent(later, dirrecord.Follows{After: first}, record.Sent(firstJob))
+	p.fetch(first, "other=1")
+	returnedAt := sentAt.Add(time.Hour)
+	p.write("in", "2", returnedAt)
+
+	p.had = &shellcmd.Version{Size: 1, Modified: returnedAt.UnixNano()}
+	p.want(p.fetch([]protocol.CID{later}, "in=3", "other=3"), "in=2 other=3")
 }
 
 func TestRetryUndoesTheFailedAttempt(t *testing.T) {

@@ -183,7 +183,11 @@ func (c *byContent) knowsAsInput(info fs.FileInfo) knowledge {
 		return similar
 	case c.Saw != nil: // it knows better than the size and the time
 		return unknown
-	case !info.IsDir() && c.hasContent() && c.original.Version.Matches(info): // an edit has kept both
+	case info.IsDir(), !c.hasContent():
+		return similar
+	case c.original.Version.Matches(info): // an edit has kept both
+		return unknown
+	case c.r.Memory.wasSent(c.r.key(c.to)): // it looks like a dependency's version, but the record knows what was fetched
 		return unknown
 	}
 	return similar
