@@ -53,6 +53,26 @@ func TestClockNeedsMajority(t *testing.T) {
 	}
 }
 
+// TestClockIsJudgedAgain checks that reports which agree with the local clock delay a correction only briefly.
+func TestClockIsJudgedAgain(t *testing.T) {
+	c, all := NewClock(), effecttest.Peers(5)
+	c.SetPeers(9)
+	for _, id := range all[1:] {
+		c.Heard(noon, id, noon.Add(time.Hour))
+	}
+	c.SetPeers(5) // those four are now a majority
+
+	later := noon.Add(agreedFor)
+	c.Heard(later, all[0], later)
+	if c.Offset() != time.Hour {
+		t.Fatalf("4 of 5 peers are an hour ahead, but the offset is %s", c.Offset())
+	}
+	c.Heard(later, all[1], later)
+	if c.Offset() != 0 {
+		t.Errorf("half of the clocks agree again, but the offset is %s", c.Offset())
+	}
+}
+
 // TestClockReadings checks that the readings are recent and sorted.
 func TestClockReadings(t *testing.T) {
 	c, all := NewClock(), effecttest.Peers(3)
