@@ -178,12 +178,13 @@ func isCopy(sent, returned File) bool {
 	return sent.Exec == returned.Exec && sameContent(sent, returned)
 }
 
-// hasLookalike reports whether a returned file has the size and time of a sent one, but not its content. The clock
-// of a file system ticks only every few milliseconds, so a user and a job can write files with the same time.
-// A job that has started from the lookalike has not started from the sent file.
+// hasLookalike reports whether a job has written a file with the size and time of a sent one, but another content.
+// The clock of a file system ticks only every few milliseconds, so that can happen by chance. A later job that has
+// started from the lookalike has not started from the sent file.
 func hasLookalike(sent File, returned []File) bool {
 	return slices.ContainsFunc(returned, func(f File) bool {
-		return !f.Edited && looksSame(sent, f) && !sameContent(sent, f) // an edited file has its input's size and time
+		isWritten := !reflect.DeepEqual(f.Was, f.Version()) // or else the size and time are those of the job's input
+		return isWritten && looksSame(sent, f) && !sameContent(sent, f)
 	})
 }
 

@@ -59,7 +59,7 @@ func TestInherit(t *testing.T) {
 		"at once and again":    {[]File{lookalike}, [][]File{{returned}, {from(returned, later)}}, nil, "returned:f returned:f conflict:f"},
 		"at once and removed":  {[]File{lookalike}, [][]File{{returned}, {removal(returned)}}, nil, "conflict:f"},
 		"job kept the time":    {[]File{original}, [][]File{{disguised}}, nil, "returned:f"},
-		"user kept the time":   {[]File{file("f", 3, 0)}, [][]File{{from(original, original)}}, nil, "sent:f"},
+		"kept and passed on":   {[]File{original}, [][]File{{disguised}, {from(original, file("f", 1, 0))}}, nil, "returned:f returned:f"},
 		"replaced by a retry":  {[]File{edit}, [][]File{{returned}}, protocol.Overrides{{Paths: []string{"f"}}}, "sent:f"},
 		"removed":              {[]File{original}, [][]File{{removal(original)}}, nil, ""},
 		"removed and edited":   {[]File{edit}, [][]File{{removal(original)}}, nil, "conflict:f"},
