@@ -1,7 +1,6 @@
 package receive
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -29,9 +28,8 @@ type localProject struct {
 	dir string
 
 	existing Existing
-	prepare  func(*Receiver)   // if set, it gets the Receiver of each fetch
-	isKilled bool              // a fetch does not get to record anything
-	had      *shellcmd.Version // if set, the task had this version of each sent file, from a dependency
+	prepare  func(*Receiver) // if set, it gets the Receiver of each fetch
+	isKilled bool            // a fetch does not get to record anything
 	last     *Receiver
 }
 
@@ -85,7 +83,7 @@ func (p *localProject) fetch(attempts []protocol.CID, changes ...string) string 
 		}
 		f.Attrs = shellcmd.NewAttrs(0o644, sentAt.Add(time.Hour+time.Duration(i)*time.Second))
 		if original, _ := p.Find(name); original != nil {
-			f.New, f.Was = 0, cmp.Or(p.had, original.Version)
+			f.New, f.Was = 0, original.Version
 		} else if original, _ := p.Find(filepath.Dir(name)); original != nil { // a file has become a directory
 			f.Was = original.Version
 		}
@@ -148,16 +146,30 @@ func TestLaterRunReplacesWhatWasFetched(t *testing.T) {
 	p.want(p.fetch(first, "in=4", "out=4"), "edited=2 in=3 other=mine out=3")
 }
 
-func TestEditThatLooksLikeADependencysFileStays(t *testing.T) {
-	p := newProject(t)
-	record, later := dirrecord.Of(p.dir), protocol.JobID([]byte("later"))
-	record.NoteSent(later, dirrecord.Follows{After: first}, record.Sent(firstJob))
-	p.fetch(first, "other=1")
-	returnedAt := sentAt.Add(time.Hour)
-	p.write("in", "2", returnedAt)
+func TestOnlyACopyCountsAsADependencysFile(t *testing.T) {
+	for _, name := range []string{"in", "unsent"} {
+		for want, isCopy := range map[string]bool{"local": false, "new": true} {
+			p := newProject(t)
+			to := filepath.Join(p.dir, name)
+			if isCopy {
+				p.write(name, "local", sentAt.Add(time.Hour))
+			} else if err := os.WriteFile(to, []byte("local"), 0o644); err != nil {
+				t.Fatal(err)
+			}
+			info, err := os.Stat(to)
+			if err != nil {
+				t.Fatal(err)
+			}
 
-	p.had = &shellcmd.Version{Size: 1, Modified: returnedAt.UnixNano()}
-	p.want(p.fetch([]protocol.CID{later}, "in=3", "other=3"), "in=2 other=3")
+			r := &Receiver{Dir: p.dir, Existing: Refuse, Memory: Recall(p.dir, first)}
+			create := shellcmd.CreateFunc(func(f shellcmd.File) (io.WriteCloser, error) { return r.Merge(f, to, Sent{Inputs: p}) })
+			inherited := &shellcmd.Version{Size: info.Size(), Modified: info.ModTime().UnixNano()}
+			err = create.Copy(shellcmd.File{Name: name, Size: 3, Was: inherited}, strings.NewReader("new"))
+			if got, _ := os.ReadFile(to); err != nil || string(got) != want {
+				t.Errorf("%s holds %q, want %q; error %v", name, got, want, err)
+			}
+		}
+	}
 }
 
 func TestRetryUndoesTheFailedAttempt(t *testing.T) {

@@ -7,6 +7,7 @@ import (
 	"os"
 	"reflect"
 
+	"github.com/meshnode/meshnode/internal/base/filetree"
 	"github.com/meshnode/meshnode/internal/core/task/shellcmd"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -183,14 +184,30 @@ func (c *byContent) knowsAsInput(info fs.FileInfo) knowledge {
 		return similar
 	case c.Saw != nil: // it knows better than the size and the time
 		return unknown
-	case info.IsDir(), !c.hasContent():
+	case info.IsDir():
 		return similar
-	case c.original.Version.Matches(info): // an edit has kept both
+	case c.hasContent() && c.original.Version.Matches(info): // an edit has kept both
 		return unknown
-	case c.r.Memory.wasSent(c.r.key(c.to)): // it looks like a dependency's version, but the record knows what was fetched
+	case c.hadUnsentVersion() && isWrittenHere(info): // the user and a dependency have written it in the same tick
 		return unknown
 	}
 	return similar
+}
+
+// hadUnsentVersion reports whether the version that the task had was certainly not sent to it.
+func (c *byContent) hadUnsentVersion() bool {
+	sent := c.find()
+	if c.Inputs == nil || c.isUnreachable || c.Elsewhere {
+		return false
+	}
+	return sent == nil || !reflect.DeepEqual(sent.Version, c.had())
+}
+
+// isWrittenHere reports whether a file has its modification time from a write. A copy that keeps the time of its
+// original has a later change time.
+func isWrittenHere(info fs.FileInfo) bool {
+	stamp := filetree.StampOf(info)
+	return stamp.Changed == stamp.Modified
 }
 
 func (c *byContent) isEdited() bool {
