@@ -3,6 +3,7 @@ package engine
 import (
 	"cmp"
 	"context"
+	"maps"
 	"slices"
 	"time"
 
@@ -36,6 +37,8 @@ type loans struct {
 	workers map[peer.ID]*borrowed
 	checked time.Time
 	asking  bool
+
+	lastNeeds string // the encoded needs of the last request
 }
 
 // current returns the borrowed workers, and forgets those whose loan or connection has ended.
@@ -90,15 +93,7 @@ func (s *loans) borrow(now time.Time) {
 	if len(l.Cluster.RegionContacts()) == 0 {
 		return
 	}
-	var q protocol.Lend
-	for j := range l.open.all() {
-		if !l.Cluster.IsLocal(j.home) {
-			continue
-		}
-		if needs, slots := j.coordinator.Lacks(now); slots > 0 && q.Slots == 0 { // every coordinator must be called to start its timer
-			q = protocol.Lend{Needs: needs, Slots: slots}
-		}
-	}
+	q := s.nextRequest(now)
 	if s.asking = q.Slots > 0; !s.asking {
 		return
 	}
@@ -114,6 +109,32 @@ func (s *loans) borrow(now time.Time) {
 		lent := borrow.Workers(ctx, l.Cluster, q)
 		return func(now time.Time) { s.accept(now, lent) }
 	})
+}
+
+// nextRequest returns what one of the jobs lacks, or the zero value. Different needs take turns, because no region
+// may be able to meet some of them.
+func (s *loans) nextRequest(now time.Time) protocol.Lend {
+	requests := map[string]protocol.Lend{} // by their encoded needs
+	for j := range s.loop.open.all() {
+		if !s.loop.Cluster.IsLocal(j.home) {
+			continue
+		}
+		needs, slots := j.coordinator.Lacks(now) // every coordinator must be called to start its timer
+		if slots == 0 {
+			continue
+		}
+		if key := string(protocol.Encode(needs)); requests[key].Slots == 0 {
+			requests[key] = protocol.Lend{Needs: needs, Slots: slots}
+		}
+	}
+	if len(requests) == 0 {
+		return protocol.Lend{}
+	}
+
+	keys := slices.Sorted(maps.Keys(requests))
+	next := slices.IndexFunc(keys, func(key string) bool { return key > s.lastNeeds })
+	s.lastNeeds = keys[max(next, 0)]
+	return requests[s.lastNeeds]
 }
 
 func (s *loans) accept(now time.Time, lent []scheduler.Node) {
