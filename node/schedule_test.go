@@ -3,6 +3,7 @@
 package node
 
 import (
+	"bytes"
 	"os"
 	"path/filepath"
 	"strings"
@@ -10,6 +11,7 @@ import (
 	"time"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/core"
 	"github.com/meshnode/meshnode/internal/testkit/needs"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -24,6 +26,11 @@ func TestScheduleKeepsItsInputs(t *testing.T) {
 	worker := startNode(t, nil, Config{Dir: dir, AllowExec: true})
 	submitter := startNode(t, worker, Config{})
 	waitFor(t, "the nodes know each other", func() bool { return len(submitter.core.Cluster.Storing()) == 2 })
+	// After a restart, the worker would wait protocol.Grace for a member that may be able to run the script.
+	waitFor(t, "the worker has stored the submitter's capabilities", func() bool {
+		stored, err := os.ReadFile(filepath.Join(dir, core.MeshDir, "capabilities"))
+		return err == nil && bytes.Contains(stored, []byte(submitter.ID()))
+	})
 	must(t, os.WriteFile(file, []byte("hello\n"), 0o600))
 	input := filepath.Join(t.TempDir(), "input")
 	must(t, os.WriteFile(input, []byte("input\n"), 0o600))
