@@ -50,7 +50,7 @@ func TestPowerCuts(t *testing.T) {
 			repaired, kept, torn = repaired+o.repaired, kept+len(o.acked), torn+o.torn
 		})
 		if t.Failed() {
-			t.Fatalf("go test ./storage -run TestPowerCuts -outages %d: the last of them", seed+1)
+			t.Fatalf("go test -tags e2e ./storage -run TestPowerCuts -outages %d: the last of them", seed+1)
 		}
 	}
 	t.Logf("%d DAGs kept; %d logs were repaired, and %d files of blocks damaged", kept, repaired, torn)

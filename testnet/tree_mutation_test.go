@@ -66,7 +66,7 @@ func TestTreeModelCatchesMutations(t *testing.T) {
 			mutant := write("mutant.go", []byte(strings.Replace(string(source), m.old, m.new, 1)))
 			overlay, _ := json.Marshal(map[string]any{"Replace": map[string]string{original: mutant}}) // strings always encode
 			out, _ := osexec.CommandContext(t.Context(), "go", "test", "-overlay", write("overlay.json", overlay),
-				"-vet=off", "-count=1", "-failfast", "-run", "^TestTreeModel$", ".", "-tree-seeds=30").CombinedOutput()
+				"-tags", "e2e", "-vet=off", "-count=1", "-failfast", "-run", "^TestTreeModel$", ".", "-tree-seeds=30").CombinedOutput()
 			_, finding, caught := strings.Cut(string(out), "--- FAIL: TestTreeModel/")
 			if !caught {
 				t.Fatalf("the model did not catch the mutation:\n%.2000s", out)
