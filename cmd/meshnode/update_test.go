@@ -3,6 +3,7 @@
 package main_test
 
 import (
+	"context"
 	"fmt"
 	"os"
 	"os/exec"
@@ -107,7 +108,8 @@ func TestMeshIsUpdated(t *testing.T) {
 }
 
 // updateWithLargeFiles spreads a file as soon as all nodes support that. Its segments outlast the
-// updates, and the collections of a node that has gone back to the release.
+// updates, and the collections of a node of the release. That is one that has gone back, or a new one if
+// the release cannot open today's store.
 func updateWithLargeFiles(t *testing.T, release string) {
 	m := newMachine(t)
 	current, old := m.bin, earlierBinary(t, release)
@@ -152,10 +154,29 @@ func updateWithLargeFiles(t *testing.T, release string) {
 			check("/spread")
 		}
 	}
-	m.bin = old
-	nodes[2] = m.update(nodes[2])
+	if release == latest { // it has today's store format
+		m.bin = old
+		nodes[2] = m.update(nodes[2])
+	} else {
+		nodes[2].interrupt()
+		nodes[2].wantRefusedBy(old)
+		nodes[2] = m.start(nodes[2].name, "--allow-exec")
+		m.bin = old
+		nodes = append(nodes, m.start("d", "--allow-exec", "--join", nodes[0].invite()))
+	}
 	m.meets(nodes...)
 	check("/spread")
+}
+
+// wantRefusedBy checks that a release with an earlier store format does not start in a stopped node's directory.
+func (p *process) wantRefusedBy(bin string) {
+	p.t.Helper()
+	ctx, cancel := context.WithTimeout(p.t.Context(), waitTimeout)
+	defer cancel()
+	out, err := exec.CommandContext(ctx, bin, "--dir", p.home, "start", "--listen", "/ip4/127.0.0.1/tcp/0").CombinedOutput()
+	if err == nil || !strings.Contains(string(out), "a later release of meshnode has written it") {
+		p.t.Fatalf("the release did not refuse the store of node %s: %v\n%s", p.name, err, out)
+	}
 }
 
 // updateDuringJob updates a mesh while a job runs. Until the last node is updated, the mesh runs as
