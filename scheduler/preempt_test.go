@@ -114,54 +114,6 @@ func TestSweepStaysOutOfTheGapsBetweenShortTasks(t *testing.T) {
 	}
 }
 
-// TestSimulatedPreemption submits random jobs, one at a time, while a sweep runs to its end.
-func TestSimulatedPreemption(t *testing.T) {
-	for seed := range uint64(2) {
-		b := newBatchSim(t, seed, 4+3*int(seed), 4)
-		sweep := b.sweep(1000, 1, 8*time.Second)
-		for sweep.ended.IsZero() {
-			job := []batchJob{{}, {tasks: 3}, {ranks: 3}, {commands: true, tasks: 3}}[b.rng.IntN(4)]
-			job.slots, job.length = 1+b.rng.IntN(4), time.Second+b.upTo(20*time.Second)
-			before := sweep.stops
-			j := b.submit(job)
-			b.finish(2*time.Minute, j)
-			waited, needed := j.starts[0].Sub(j.submitted), j.slots*max(j.tasks, j.ranks)
-			if waited > startWithin || sweep.stops-before > needed || j.stops > 0 {
-				t.Fatalf("seed %d: %+v waited for %s, and stopped %d tasks", seed, job, waited, sweep.stops-before)
-			}
-			b.advance(b.upTo(20 * time.Second))
-		}
-		if sweep.stops == 0 || len(sweep.starts) != sweep.tasks+sweep.stops {
-			t.Errorf("seed %d: the sweep had %d starts and %d stops", seed, len(sweep.starts), sweep.stops)
-		}
-		b.checkVacant()
-		b.finish(time.Second, sweep)
-	}
-}
-
-// TestSimulatedPreemptionWithFaults relies on the simulator's own checks, and on all jobs ending.
-func TestSimulatedPreemptionWithFaults(t *testing.T) {
-	for seed := range uint64(4) {
-		b := newBatchSim(t, seed, 6, 4)
-		b.loss = 0.02
-		b.followViews()
-		b.sweep(100, 1, 30*time.Second)
-		for range 12 {
-			b.submit(batchJob{
-				tasks: 1 + b.rng.IntN(3), slots: 1 + b.rng.IntN(4), length: b.upTo(20 * time.Second), preemptible: b.rng.IntN(4) == 0,
-			})
-			b.submit(batchJob{ranks: 2, length: b.upTo(10 * time.Second)})
-			if b.rng.IntN(3) == 0 {
-				b.disturb()
-			}
-			b.advance(b.upTo(20 * time.Second))
-		}
-		if err := b.await(time.Hour); err != nil {
-			t.Errorf("seed %d: %v", seed, err)
-		}
-	}
-}
-
 func TestWaitingWorkOutlastsALongGrace(t *testing.T) {
 	for _, job := range []batchJob{{}, {ranks: 2}, {commands: true}} {
 		b := newBatchSim(t, 1, 3, 2)

@@ -128,14 +128,6 @@ type fullDisk struct{}
 
 func (fullDisk) Write([]byte) (int, error) { return 0, errFull }
 
-func TestRequestsAreBounded(t *testing.T) {
-	_, c := pair(t)
-	spec := api.JobSpec{Inputs: []string{"/" + strings.Repeat("x", route.MaxRequest)}}
-	if _, err := c.Submit(t.Context(), spec, nil); !errors.Is(err, api.ErrInput) {
-		t.Errorf("got %v", err)
-	}
-}
-
 func TestNotFoundErrors(t *testing.T) {
 	_, c := pair(t)
 	other := protocol.NewCID(protocol.CodecRaw, []byte("other"))

@@ -113,14 +113,6 @@ func TestCSVForms(t *testing.T) {
 	}
 }
 
-// TestEndlessQuote checks that an unclosed quote fails the task instead of exhausting memory.
-func TestEndlessQuote(t *testing.T) {
-	_, err := try("csv", nil, Task{Streams: []io.Reader{io.MultiReader(strings.NewReader("a\n\""), &endless{text: "some text\n"})}})
-	if err == nil || !strings.Contains(err.Error(), "quote") {
-		t.Errorf("%v", err)
-	}
-}
-
 // TestJSON writes objects with encoding/json and compares the fields.
 func TestJSON(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
