@@ -152,7 +152,8 @@ func (n *Node) obstacle(needs protocol.Needs) (protocol.Lack, string) {
 				if n.hasOtherPlatformThanImages() {
 					return protocol.LackOther, "it cannot run images (they need Linux on amd64 or arm64)"
 				}
-				return protocol.LackOther, "it cannot run images " + n.remedy("its system does not allow them; meshnode doctor there says why")
+				return protocol.LackOther, "it cannot run images " +
+					n.remedy("they need user namespaces and overlay mounts; meshnode doctor there says what is missing")
 			}
 			if strings.HasPrefix(l, "os=") || strings.HasPrefix(l, "arch=") {
 				return protocol.LackLabel, fmt.Sprintf("it lacks the label %q (it is of another platform)", l)
