@@ -191,7 +191,7 @@ func TestSystemsPlatforms(t *testing.T) {
 	t.Run("refusal", func(t *testing.T) {
 		write(t, l.work+"/intel.txt", "tbb==2021.13.1\n") // it has no wheel for ARM
 		_, log := l.run(t, "venv", 1, submit("--python-env", "../intel.txt", "check.py")...)
-		if !strings.Contains(log, "tbb 2021.13.1: ") || !strings.Contains(log, "add a worker") || strings.Contains(log, "storing") {
+		if !strings.Contains(log, "tbb==2021.13.1") || !strings.Contains(log, "add a worker") || strings.Contains(log, "storing") {
 			t.Error("the package is not named before the upload")
 		}
 	})
