@@ -23,6 +23,8 @@ const (
 	contactsPerSummary = 4
 	// maxSummaryAge is the age at which a summary is no longer forwarded or believed.
 	maxSummaryAge = 5 * time.Minute
+	// maxRegionSlots bounds the slots in a summary. It exceeds an int of 32 bits.
+	maxRegionSlots int64 = auth.MaxRoster * view.MaxSlots
 )
 
 // Info describes a region. The numbers are hints, and are zero if the region has been silent
@@ -58,7 +60,7 @@ type regionContact struct {
 
 func (s *summary) bounded() bool {
 	return protocol.CheckRegion(s.Region) == nil && s.Members >= 0 && s.Members <= auth.MaxRoster &&
-		s.Slots >= 0 && s.Slots <= auth.MaxRoster*view.MaxSlots && s.Free >= 0 && s.Free <= s.Slots &&
+		s.Slots >= 0 && int64(s.Slots) <= maxRegionSlots && s.Free >= 0 && s.Free <= s.Slots &&
 		s.Age >= 0 && len(s.Contacts) <= maxContacts &&
 		!slices.ContainsFunc(s.Contacts, func(c regionContact) bool { return len(c.Addrs) > link.MaxAddrs })
 }
