@@ -2,6 +2,7 @@ package scheduler
 
 import (
 	"math/rand/v2"
+	"slices"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
@@ -273,11 +274,22 @@ func coordinatorsInTurn(s *sim) {
 func allCoordinators(s *sim) {
 	d := time.Second + s.upTo(2*time.Second)
 	s.healed(d)
-	s.after(d, func() {
-		for _, id := range Stewards(s.job, s.m.Copies, s.storing(s.live())) {
-			s.crash(s.nodes[id], true, 0)
-		}
-	})
+	s.after(d, s.crashCoordinators)
+}
+
+// crashCoordinators waits until another node knows the job, because nothing would be left of it otherwise.
+// The wait counts against the job's time limit.
+func (s *sim) crashCoordinators() {
+	coordinators := Stewards(s.job, s.m.Copies, s.storing(s.live()))
+	keepsJob := func(id peer.ID) bool { return s.nodes[id].plan != nil && !within(coordinators, id) }
+	if !slices.ContainsFunc(s.live(), keepsJob) { // all awards may have been lost so far
+		s.after(100*time.Millisecond, s.crashCoordinators)
+		return
+	}
+	s.healed(0)
+	for _, id := range coordinators {
+		s.crash(s.nodes[id], true, 0)
+	}
 }
 
 // partition splits the mesh in two and later heals it.
