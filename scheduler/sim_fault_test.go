@@ -325,7 +325,9 @@ func hangs(s *sim) {
 		s.healed(d + lasts)
 		s.after(d, func() {
 			s.note("hang", n.id)
-			n.hangs = s.now.Add(lasts)
+			if until := s.now.Add(lasts); until.After(n.hangs) { // its timers already wait for the end of a longer hang
+				n.hangs = until
+			}
 			n.later(0, func() { // when it resumes
 				if lasts >= 5*time.Second {
 					n.wake(lasts)

@@ -219,10 +219,10 @@ func (n *simNode) look() {
 }
 
 func (n *simNode) tick() {
+	if (n.plan == nil || n.ended) && n.worker.Waiting() {
+		n.perform(n.worker.Tick(n.now(), n.id, nil, n.has()))
+	}
 	if n.plan == nil {
-		if n.worker.Waiting() {
-			n.perform(n.worker.Tick(n.now(), n.id, nil, n.has()))
-		}
 		return
 	}
 	if !n.ended {
