@@ -77,6 +77,16 @@ func (s *Steward) TakeOver(now time.Time) (out []Effect) {
 	return append(out, s.absence.assign(true)...)
 }
 
+// updateHold decides whether the job is held. The heartbeat that ends a hold may arrive before the claims and
+// receipts of the nodes that were out of reach, so the coordinator collects those first.
+func (s *Steward) updateHold(now time.Time) {
+	wasHeld := s.cluster.onHold()
+	s.cluster.hold = s.absence.hold(now)
+	if wasHeld && !s.cluster.onHold() && s.role.heardSince(now.Add(-protocol.RankWait)) {
+		s.role.collectClaims(now.Add(protocol.RankWait))
+	}
+}
+
 // Checked is like Plan.Checked, but ignores a loss while the job is held.
 func (s *Steward) Checked(k protocol.Key, result protocol.CID, found bool) []Effect {
 	if !found && s.cluster.onHold() {

@@ -262,3 +262,26 @@ func TestPortableNodesCoordinateLast(t *testing.T) {
 		}
 	}
 }
+
+func TestCoordinatorCollectsClaimsAfterAHold(t *testing.T) {
+	t.Parallel()
+	s := quietLab(1, scriptManifest(1), 3, 0)
+	n := s.nodes[s.node(0).coordinator.Stewards()[0]]
+	other := n.coordinator.Stewards()[1]
+	s.each(up, func(x *simNode) {
+		if x != n {
+			s.switchOff(x, time.Hour)
+		}
+	})
+	s.switchOff(n, time.Second)
+	s.elapse(20 * time.Second)
+
+	now := n.now()
+	n.coordinator.Fellow(now, other)
+	if effects := n.coordinator.Tick(now); len(effects) > 0 {
+		t.Errorf("the first heartbeat causes %+v, before any claim can have arrived", effects)
+	}
+	if effects := n.coordinator.Tick(now.Add(protocol.RankWait)); len(effects) == 0 {
+		t.Error("the coordinator offers nothing after the wait for claims")
+	}
+}

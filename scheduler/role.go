@@ -90,8 +90,12 @@ func (r *role) takeOver(until time.Time) {
 	r.since = until
 }
 
-// collectClaims makes this node wait for claims again, as after a takeover.
-func (r *role) collectClaims(until time.Time) { r.since = until }
+// collectClaims makes this node wait for claims again, as after a takeover. It never shortens a wait.
+func (r *role) collectClaims(until time.Time) {
+	if until.After(r.since) {
+		r.since = until
+	}
+}
 
 // skipTakeover ends the wait for claims.
 func (r *role) skipTakeover(now time.Time) { r.since = now }

@@ -18,7 +18,7 @@ func (s *Steward) Tick(now time.Time) []Effect {
 	if facts := slices.Concat(s.absence.followCustody(now), s.voidFailures(now), s.refund(now)); len(facts) > 0 {
 		return append(out, facts...) // recording them causes another tick
 	}
-	s.cluster.hold = s.absence.hold(now)
+	s.updateHold(now)
 
 	awaitsCommit := !s.plan.Manifest.Early && !s.plan.mayOffer(s.self)
 	if !s.role.inCharge(now) || now.Before(s.wakesUntil) || awaitsCommit {
