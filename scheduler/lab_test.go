@@ -286,3 +286,27 @@ func runLabs(t *testing.T, seeds uint64, scenarioOf func(seed uint64) scenario) 
 		t.Error("no job was reopened: the scenarios test nothing")
 	}
 }
+
+// A node runs a command again if its receipt was late, or if it steals the command from the other side's queue.
+func TestSecondRunOnANodeVoidsItsFailure(t *testing.T) {
+	t.Parallel()
+	c := scenario{seed: 1, m: commandsManifest(2), size: 1, lab: newLab(1), taskTime: 1000 * time.Hour, bytes: 1, delay: time.Millisecond}
+	c.lab.flaky = 1
+	s := newSim(c)
+	s.elapse(time.Second)
+	n, first := s.node(0), s.lab.runs[0]
+	first.finish()
+	s.elapse(time.Second)
+	if !n.plan.isDone(first.task) || s.lab.reopened > 0 {
+		t.Fatalf("the first run has not failed:%s", s.describe())
+	}
+
+	s.lab.flaky = 0
+	again := &protocol.Award{Job: s.job, Tasks: []protocol.Awarded{{Task: first.task, Inputs: []protocol.Input{{CID: simSplits}}}}}
+	n.deliver(n.id, again)
+	s.elapse(time.Second)
+	s.wantRunners(t, "after the second award", 0, 0)
+	if n.plan.isDone(first.task) || s.lab.reopened != 1 {
+		t.Errorf("the failure counts while the second run goes on; the job has reopened %d times", s.lab.reopened)
+	}
+}

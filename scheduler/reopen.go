@@ -44,7 +44,8 @@ type objection struct {
 }
 
 // Object returns the effects that reopen the job, if its ledger has a failure that would destroy work. The
-// caller must call it on every node after it has added records, and before it acts on the job's end.
+// caller must call it on every node after it has added records or started a task, and before it acts on the
+// job's end.
 func (s *Steward) Object(now time.Time, w Witness) []Effect {
 	suspects := s.rivals.takeSuspects()
 	if !s.mayReopen(now) {
@@ -55,7 +56,7 @@ func (s *Steward) Object(now time.Time, w Witness) []Effect {
 	switch end := s.plan.Ended(); {
 	case end == nil:
 		s.rivals.outlive(now, suspects, &o)
-		s.defendAttempts(w, &o)
+		s.defendAtOnce(w, &o)
 		s.findSuccesses(s.plan.Ledger.demoted(s.plan.isFailure), w, &o)
 	case end.Voidable():
 		s.objectToEnd(now, end, w, &o)
@@ -154,14 +155,14 @@ func (s *Steward) defend(k protocol.Key, w Witness, o *objection) {
 	}
 }
 
-// defendAttempts defends the tasks that have a rank here. This node cannot wait for the job's end, because the node
-// of another rank may reopen the job first, each time, without voiding anything.
-func (s *Steward) defendAttempts(w Witness, o *objection) {
-	if s.plan.Manifest.Ranks.Nodes == 0 {
-		return
-	}
+// defendAtOnce defends the runs on this node that cannot wait for the job's end:
+//   - A rank, because the node of another rank may reopen the job first, each time, without voiding anything.
+//   - A task that this node has reported before, because the coordinators take its heartbeats for those of the
+//     earlier run, and would end the job with that run's failure.
+func (s *Steward) defendAtOnce(w Witness, o *objection) {
+	hasRanks := s.plan.Manifest.Ranks.Nodes > 0
 	for _, k := range w.Live() {
-		if !s.plan.succeeded(k) {
+		if (hasRanks || s.claims.served(k, s.self)) && !s.plan.succeeded(k) {
 			s.defend(k, w, o)
 		}
 	}

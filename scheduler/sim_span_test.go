@@ -49,6 +49,9 @@ func (n *simNode) begin(e Start) {
 		n.checkResources(span)
 	}
 	n.runNext(span)
+	if n.plan != nil {
+		n.perform(n.coordinator.Object(n.now(), n))
+	}
 }
 
 // heldUpAtMost is how long a task may delay the rest of its span (R10).
