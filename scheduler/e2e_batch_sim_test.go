@@ -65,3 +65,17 @@ func TestSimulationOfAMixedTrace(t *testing.T) {
 		}
 	}
 }
+
+func TestSubmittersShareTheScriptQueue(t *testing.T) {
+	for _, slots := range []int{1, 8} {
+		b := newBatchSim(t, 1, 2, slots)
+		long := b.submit(batchJob{by: "ann", tasks: 1000, length: 20 * time.Second})
+		b.advance(5 * time.Second)
+		short := b.submit(batchJob{by: "bob", tasks: 5000, length: 3 * time.Second})
+		b.advance(5 * time.Minute)
+		ann, bob := time.Duration(len(long.starts))*long.length, time.Duration(len(short.starts))*short.length
+		if share := float64(bob) / float64(ann+bob); share < 0.4 || share > 0.6 {
+			t.Errorf("with %d slots, the later submitter got %.2f of the mesh", slots, share)
+		}
+	}
+}

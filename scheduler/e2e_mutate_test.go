@@ -3,8 +3,10 @@
 package scheduler
 
 import (
+	"slices"
 	"strings"
 	"testing"
+	"time"
 )
 
 var mutations = []mutation{
@@ -84,4 +86,25 @@ func violates(t *testing.T, c scenario, m mutation, invariant string) bool {
 	}
 	t.Logf("seed %d (%s): %.200s", c.seed, c.class, err)
 	return true
+}
+
+func TestCheckersCatchMutationsOfRanks(t *testing.T) {
+	if starve(t, neverHold, batchJob{length: 20 * time.Second}, batchJob{ranks: 4, slots: 2}) == nil {
+		t.Errorf("nothing starves although %s", neverHold)
+	}
+	if deadlock(t, neverWound) == nil {
+		t.Errorf("nothing deadlocks although %s", neverWound)
+	}
+	for _, m := range []mutation{seatsForever, startAtOnce} {
+		caught := slices.ContainsFunc(slices.Collect(seedsFor(m, 30)), func(seed uint64) bool {
+			err := runRanksWithFaults(t, scenario{seed: seed, mutation: m})
+			if err != nil {
+				t.Logf("%s: seed %d: %.200s", m, seed, err)
+			}
+			return err != nil
+		})
+		if !caught {
+			t.Errorf("no invariant is violated although %s", m)
+		}
+	}
 }

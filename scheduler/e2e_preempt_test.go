@@ -3,8 +3,11 @@
 package scheduler
 
 import (
+	"fmt"
 	"testing"
 	"time"
+
+	"github.com/meshnode/meshnode/protocol"
 )
 
 // TestSimulatedPreemption submits random jobs, one at a time, while a sweep runs to its end.
@@ -51,6 +54,33 @@ func TestSimulatedPreemptionWithFaults(t *testing.T) {
 		}
 		if err := b.await(time.Hour); err != nil {
 			t.Errorf("seed %d: %v", seed, err)
+		}
+	}
+}
+
+func TestSweepGivesWay(t *testing.T) {
+	for name, c := range map[string]struct {
+		job           batchJob
+		sweepSlots    int
+		starts, stops int
+	}{
+		"script":       {job: batchJob{priority: -protocol.MaxPriority}, starts: 1, stops: 1},
+		"wide script":  {job: batchJob{slots: 3}, starts: 1, stops: 3},
+		"array":        {job: batchJob{tasks: 10}, starts: 10, stops: 10},
+		"throttled":    {job: batchJob{tasks: 10, atOnce: 2}, starts: 2, stops: 2},
+		"wide sweep":   {job: batchJob{tasks: 4}, sweepSlots: 4, starts: 4, stops: 1},
+		"ranks":        {job: batchJob{ranks: 3, slots: 2}, starts: 1, stops: 6},
+		"commands":     {job: batchJob{commands: true, tasks: 7}, starts: 7, stops: 7},
+		"wide command": {job: batchJob{commands: true, tasks: 3, slots: 2}, starts: 3, stops: 6},
+		"preemptible":  {job: batchJob{preemptible: true}},
+	} {
+		for _, nodes := range []int{3, 4, 13} {
+			t.Run(fmt.Sprint(name, "/", nodes), func(t *testing.T) {
+				b := newBatchSim(t, uint64(nodes), nodes, 4)
+				sweep := b.sweep(1000, c.sweepSlots, time.Hour)
+				c.job.length = time.Hour
+				b.wantStarts(b.submit(c.job), c.starts, sweep, c.stops)
+			})
 		}
 	}
 }

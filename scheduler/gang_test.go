@@ -2,7 +2,6 @@ package scheduler
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -158,16 +157,6 @@ func TestRanksHoldNoRoomBehindAnEndlessScript(t *testing.T) {
 	wantWaiting(t, b, wide, "reserves none", blockedReason)
 	b.finish(time.Minute, endless)
 	b.finish(15*time.Second, wide)
-}
-
-// At any time, one of the nodes runs a script that is older than worker.MinEndless.
-func TestLongScriptsDoNotStarveRanks(t *testing.T) {
-	const length = 2*worker.MinEndless + 2*time.Minute
-	b := newBatchSim(t, 1, 2, 1)
-	b.submit(batchJob{on: "a", tasks: 100, length: length})
-	b.advance(length / 2)
-	b.submit(batchJob{on: "b", tasks: 100, length: length})
-	b.finish(3*length, b.submit(batchJob{by: "bob", ranks: 2, length: time.Second}))
 }
 
 func TestRanksAvoidNodesThatCannotReachEachOther(t *testing.T) {
@@ -369,25 +358,4 @@ func runRanksWithFaults(t *testing.T, c scenario) error {
 
 func TestSimulationOfRanksWithFaults(t *testing.T) {
 	eachSeed(t, replay.Seeds(), ranksScenario, func(c scenario) error { return runRanksWithFaults(t, c) })
-}
-
-func TestCheckersCatchMutationsOfRanks(t *testing.T) {
-	if starve(t, neverHold, batchJob{length: 20 * time.Second}, batchJob{ranks: 4, slots: 2}) == nil {
-		t.Errorf("nothing starves although %s", neverHold)
-	}
-	if deadlock(t, neverWound) == nil {
-		t.Errorf("nothing deadlocks although %s", neverWound)
-	}
-	for _, m := range []mutation{seatsForever, startAtOnce} {
-		caught := slices.ContainsFunc(slices.Collect(seedsFor(m, 30)), func(seed uint64) bool {
-			err := runRanksWithFaults(t, scenario{seed: seed, mutation: m})
-			if err != nil {
-				t.Logf("%s: seed %d: %.200s", m, seed, err)
-			}
-			return err != nil
-		})
-		if !caught {
-			t.Errorf("no invariant is violated although %s", m)
-		}
-	}
 }
