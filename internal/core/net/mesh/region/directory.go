@@ -59,10 +59,12 @@ type regionContact struct {
 }
 
 func (s *summary) bounded() bool {
-	return protocol.CheckRegion(s.Region) == nil && s.Members >= 0 && s.Members <= auth.MaxRoster &&
-		s.Slots >= 0 && int64(s.Slots) <= maxRegionSlots && s.Free >= 0 && s.Free <= s.Slots &&
-		s.Age >= 0 && len(s.Contacts) <= maxContacts &&
-		!slices.ContainsFunc(s.Contacts, func(c regionContact) bool { return len(c.Addrs) > link.MaxAddrs })
+	validMembers := 0 <= s.Members && s.Members <= auth.MaxRoster
+	validSlots := 0 <= s.Free && s.Free <= s.Slots && int64(s.Slots) <= maxRegionSlots
+	validNumbers := validMembers && validSlots && s.Age >= 0
+	hasTooManyAddrs := func(c regionContact) bool { return len(c.Addrs) > link.MaxAddrs }
+	validContacts := len(s.Contacts) <= maxContacts && !slices.ContainsFunc(s.Contacts, hasTooManyAddrs)
+	return protocol.CheckRegion(s.Region) == nil && validNumbers && validContacts
 }
 
 // Directory records which regions exist and which region each member is in. Within its bounds it
