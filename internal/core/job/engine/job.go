@@ -256,7 +256,7 @@ func (l *loop) merge(now time.Time, j *job, b ledger.Batch, fromDisk bool) {
 		l.beginEpoch(now, j)
 	}
 	if len(added.Receipts)+len(added.Facts) > 0 {
-		l.object(now, j) // before the end can stop a run
+		l.perform(now, j.coordinator.Object(now, witness{l, j.plan.Job})) // before the end can stop a run
 	}
 	if !j.ended && j.plan.Ended() != nil {
 		l.end(now, j)

@@ -35,11 +35,6 @@ func (w witness) Holds(result protocol.CID) bool {
 	return err == nil && complete
 }
 
-// object reopens a job if this node has evidence against one of its failures.
-func (l *loop) object(now time.Time, j *job) {
-	l.perform(now, j.coordinator.Object(now, witness{l, j.plan.Job}))
-}
-
 // withoutPremature removes the records that would stop a run in favor of a result that only a laptop has. It
 // reports whether there were none.
 func (l *loop) withoutPremature(now time.Time, j *job, from peer.ID, b ledger.Batch) (_ ledger.Batch, isWhole bool) {

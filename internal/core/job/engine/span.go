@@ -131,7 +131,7 @@ func (sr *spanRunner) start(now time.Time, e scheduler.Start, inherited *handove
 		}
 		return func(now time.Time) { sr.collect(now, s) }
 	})
-	sr.loop.object(now, j)
+	sr.loop.perform(now, j.coordinator.Object(now, witness{sr.loop, e.Job})) // the task may have failed here before
 }
 
 // errPreempted is the cause with which a script is canceled when it gives way to other work.
