@@ -11,6 +11,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
@@ -25,6 +26,10 @@ import (
 
 // MaxRoots is the number of roots that one RPC may name.
 const MaxRoots = 256
+
+// failoverWait bounds the fetch of a manifest from several sources. The exchange asks one at a time, and takes up
+// to 10 s to give up on one that hangs, so this outlasts two of those.
+const failoverWait = 30 * time.Second
 
 // Index is the DHT's record of which nodes hold a root.
 type Index interface {
@@ -104,7 +109,11 @@ func (s *Service) FetchRange(ctx context.Context, file protocol.CID, offset, len
 func (s *Service) Manifest(ctx context.Context, job protocol.CID, from []peer.ID) (*protocol.Manifest, error) {
 	doc, err := s.store.Get(ctx, job)
 	if err != nil {
-		fetch, cancel := context.WithTimeout(ctx, rpc.CallWait)
+		wait := rpc.CallWait
+		if len(from) > 1 {
+			wait = failoverWait
+		}
+		fetch, cancel := context.WithTimeout(ctx, wait)
 		defer cancel()
 		if err := s.exchange.FetchBlocks(fetch, []protocol.CID{job}, from); err != nil {
 			return nil, fmt.Errorf("fetching the manifest of job %s: %w", job, err)

@@ -16,6 +16,7 @@ import (
 	"github.com/meshnode/meshnode/internal/base/lifetime"
 	"github.com/meshnode/meshnode/internal/core/data/replica"
 	"github.com/meshnode/meshnode/internal/core/data/replica/replicatest"
+	"github.com/meshnode/meshnode/internal/core/job/jobtest"
 	"github.com/meshnode/meshnode/internal/core/net/cluster/clustertest"
 	"github.com/meshnode/meshnode/internal/core/net/rpc"
 	"github.com/meshnode/meshnode/internal/core/net/simnet"
@@ -239,5 +240,21 @@ func TestPlacingSmallFilesTakesFewRoundTrips(t *testing.T) {
 		if trips := time.Since(began) / roundTrip; copies != 2 || err != nil || trips > 15 {
 			t.Errorf("got %d copies, %v, after %d round trips", copies, err, trips)
 		}
+	})
+}
+
+func TestManifestOutlastsHungSources(t *testing.T) {
+	clustertest.Run(t, func(t *testing.T) {
+		mesh, nodes := start(t, 4, serve)
+		holder := nodes[3]
+		doc, err := protocol.SignManifest(*jobtest.Manifest(1), holder.Cluster.Key())
+		must(t, err)
+		job := protocol.JobID(doc)
+		must(t, holder.Store.Put(t.Context(), job, doc))
+
+		mesh.Net.Hang(1)
+		mesh.Net.Hang(2)
+		_, err = nodes[0].Replicas.Manifest(t.Context(), job, []peer.ID{nodes[1].ID, nodes[2].ID, holder.ID})
+		must(t, err)
 	})
 }
