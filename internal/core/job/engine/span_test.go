@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/meshnode/meshnode/internal/core/job/jobtest"
 	"github.com/meshnode/meshnode/internal/core/task"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -35,4 +36,35 @@ func TestScriptLearnsThatItIsSuperseded(t *testing.T) {
 			}
 		})
 	}
+}
+
+// No record arrives between the award and the end of the run, so only the start can cause the objection.
+func TestSecondRunVoidsTheFailureOfTheFirst(t *testing.T) {
+	withNode(t, func(t *testing.T, n *testNode) {
+		m, err := protocol.OpenManifest(n.cloneManifest(t, n.finalJob(t), 0))
+		must(t, err)
+		m.Stages[0].Steps[0].Func = "hang@1"
+		m.Items = 1
+		m.Mode = protocol.Provenance
+		job := jobtest.Sign(t, n.member, n.Store, m) // it is never committed, so no coordinator offers or ends it
+		must(t, n.ensureJob(t.Context(), job, n.id))
+
+		inputs := protocol.Input{CID: m.Stages[0].Splits}
+		block := []byte("the item has failed")
+		failure := protocol.Receipt{Job: job, Worker: n.id, Block: block, Size: int64(len(block))}
+		failure.Result = protocol.NewCID(protocol.CodecRaw, block)
+		failure.Inputs = protocol.InputsDigest(0, []protocol.CID{inputs.CID})
+		failure.AddOutcome(protocol.Outcome{FailedItems: 1})
+		receipts, err := protocol.SignReceipts([]protocol.Receipt{failure}, n.Cluster.Key())
+		must(t, err)
+		n.Receive(t.Context(), n.id, &protocol.Done{Job: job, Number: 1, Receipts: receipts})
+		await(t, "the failure to count", func() bool { return n.State(t.Context(), job).Unwell == 1 })
+
+		award := &protocol.Award{Job: job, Tasks: []protocol.Awarded{{Inputs: []protocol.Input{inputs}}}}
+		n.Receive(t.Context(), n.id, award)
+		await(t, "the failure to be voided", func() bool {
+			st := n.State(t.Context(), job)
+			return st.Epoch == 1 && st.Unwell == 0
+		})
+	})
 }
