@@ -108,6 +108,9 @@ func (a *auction) award(now time.Time, id uint64) []Effect {
 		h.room, h.start = h.room-1, h.start+estimate
 		h.ends = append(h.ends, h.start)
 	}
+	if len(keys) > 0 && len(order) == 0 {
+		a.passOver(now, bidders)
+	}
 	a.noteSearch(now, rooms, len(keys))
 	spans := map[*bidder][]protocol.Key{}
 	for _, h := range order {
@@ -120,6 +123,13 @@ func (a *auction) award(now time.Time, id uint64) []Effect {
 		out = append(out, Send{To: h.id, Message: award})
 	}
 	return out
+}
+
+// passOver delays the next offer to bidders of which none was chosen. It would have the same outcome.
+func (a *auction) passOver(now time.Time, bidders []*bidder) {
+	for _, h := range bidders {
+		a.backoffs.start(h.id, now.Add(idleWait))
+	}
 }
 
 // bidders returns the nodes that bid for at least one task of an offer.

@@ -36,6 +36,8 @@ type journal struct {
 	arrivals  map[post]time.Time
 	cancelled bool
 	losses    []time.Time // when a node, its disk or a block was lost
+	echoes    int         // messages that nodes sent to themselves at echoedAt
+	echoedAt  time.Time
 }
 
 // run is one task on one node.
@@ -68,6 +70,24 @@ func newJournal() journal {
 		lineage: newLineage(), wrong: map[protocol.CID]bool{}, unheard: map[run]bool{}, begun: map[protocol.Key]int{},
 		ran: map[string]bool{}, awarder: map[protocol.Key]string{}, posts: map[post]time.Time{}, arrivals: map[post]time.Time{},
 	}
+}
+
+// maxEchoes bounds the messages that nodes send to themselves while no time passes.
+const maxEchoes = 10_000
+
+// echoed counts a message from a node to itself, and reports whether to deliver it. A real node handles
+// such messages before anything else, so an endless exchange would freeze it.
+func (j *journal) echoed(n *simNode, m protocol.Message) bool {
+	if n.s.now.After(j.echoedAt) {
+		j.echoedAt = n.s.now
+		j.echoes = 0
+	}
+	j.echoes++
+	if j.echoes > maxEchoes {
+		j.object("L5: node %d talks to itself without end, last with a %T", n.index, m)
+		return false
+	}
+	return true
 }
 
 func (j *journal) object(format string, args ...any) {

@@ -257,6 +257,9 @@ func (s *sim) runLab() (err error) {
 // awaitReplicas checks that a service returns to its size.
 func (s *sim) awaitReplicas(want int) error {
 	s.elapse(time.Minute)
+	if s.service.exitsAfter != nil && len(s.service.live()) == want+1 { // one is moving to a node that is no longer suspect
+		s.elapse(s.service.load + 2*settledAfter)
+	}
 	if live, ready := len(s.service.live()), len(s.service.ready()); live != want || ready != want {
 		return fmt.Errorf("L1: there are %d replicas, of which %d are ready, instead of %d:%s", live, ready, want, s.describe())
 	}

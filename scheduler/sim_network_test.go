@@ -31,6 +31,9 @@ func (s *sim) send(n *simNode, to peer.ID, m protocol.Message) {
 	if n.mutateSend(m) {
 		return
 	}
+	if to == n.id && !s.seen.echoed(n, m) {
+		return
+	}
 	copies := 1
 	if to != n.id {
 		switch x := s.rng.Float64(); {

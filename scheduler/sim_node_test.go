@@ -209,6 +209,7 @@ func (n *simNode) look() {
 			Boot: s.nodes[id].starts, Load: running + queued, ID: id, Slots: 2, Has: s.nodes[id].has(),
 			Draining: s.nodes[id].draining, Paused: s.nodes[id].paused, Rate: s.knownRate(), Capacity: s.nodes[id].capacity(),
 			Outdated: s.nodes[id].outdated, Portable: s.nodes[id].portable && s.mutation != allStationary,
+			RanksAlike: s.lab != nil && s.lab.ranksAlike,
 		})
 	}
 	s.noteState(n.coordinator, n.now())

@@ -189,6 +189,37 @@ func TestSimulationKeepsReplicas(t *testing.T) {
 	})
 }
 
+// failingLabService has a server and laptops that come and go. Until the last fault, its replicas exit early.
+func failingLabService(seed uint64) scenario {
+	return labScenarioOf([]class{{"failing service", func(c *scenario, rng *rand.Rand) {
+		replicas := 1 + rng.IntN(2)
+		c.m = serviceManifest(protocol.Service{Min: replicas, Max: replicas})
+		c.lab.stationary = 1
+		c.lab.ranksAlike = rng.IntN(2) == 0
+		c.service = &simService{slots: 2, load: 2 * time.Second, exitsAfter: func(n *simNode) time.Duration {
+			lasts := time.Second + n.s.upTo(10*time.Second)
+			if n.s.now.Add(lasts).After(n.s.lastFault) {
+				return 0
+			}
+			return lasts
+		}}
+	}}}, seed)
+}
+
+// TestSimulationRestartsReplicasInALab checks that a service avoids its failing server without a standstill.
+func TestSimulationRestartsReplicasInALab(t *testing.T) {
+	t.Parallel()
+	eachSeed(t, max(5, replay.Seeds()), failingLabService, func(c scenario) error { return newSim(c).runLab() })
+}
+
+// In this seed, a laptop bids for a replica that it must leave to the server, which is still gathering tickets.
+func TestLaptopDoesNotRepeatAnOfferToItself(t *testing.T) {
+	t.Parallel()
+	if err := newSim(failingLabService(97)).runLab(); err != nil {
+		t.Fatal(err)
+	}
+}
+
 func TestServiceStopsThirdRunOfATask(t *testing.T) {
 	s := startService(t, serviceScenario(1, 3, protocol.Service{Min: 1, Max: 1}))
 	s.each(up, func(n *simNode) { s.net.side[n.id] = n.index })
