@@ -114,7 +114,7 @@ func (o *onceState) chosen(k protocol.Key) protocol.Chosen {
 }
 
 // closed reports whether task k must not be offered again. It was withdrawn, or it is an at-most-once task
-// that failed, was declared lost, or has a result that is lost or outdated.
+// that has or may have failed, was declared lost, or has a result that is lost or outdated.
 func (p *Plan) closed(k protocol.Key) bool {
 	if p.withdrawn(k) {
 		return true
@@ -122,7 +122,14 @@ func (p *Plan) closed(k protocol.Key) bool {
 	if !isOnce(p.Manifest, k.Stage) {
 		return false
 	}
-	return len(p.Ledger.Failures(k)) > 0 || p.tasks.get(k).lost || p.outdated(k)
+	mayHaveFailed := len(p.Ledger.Failures(k)) > 0 || p.mayLackFailure(k)
+	return mayHaveFailed || p.tasks.get(k).lost || p.outdated(k)
+}
+
+// mayLackFailure reports whether task k is ready to run, but the ledger is so full of failures that it may have
+// dropped the task's, and would not keep another.
+func (p *Plan) mayLackFailure(k protocol.Key) bool {
+	return p.Ledger.facts.failed >= maxFailures && !p.isDone(k) && p.ready(k)
 }
 
 // outdated reports whether task k has run on inputs that no longer count. An earlier merge may run
@@ -138,12 +145,27 @@ func (p *Plan) whyClosed(k protocol.Key) string {
 	if p.outdated(k) {
 		return fmt.Sprintf("task %s: its input was recomputed with a different result, and it must not run again", k)
 	}
+	if !p.tasks.get(k).lost && p.mayLackFailure(k) {
+		return fmt.Sprintf("task %s: whether it ran is not known, because the job records only %d failures", k, maxFailures)
+	}
 	return fmt.Sprintf("task %s: its result was lost, and it must not run again", k)
 }
 
 // LostText returns the failure message for a task whose chosen node was lost.
 func LostText(id peer.ID) string {
 	return fmt.Sprintf("whether it ran is not known: node %s, the only node allowed to run it, was lost or restarted", id)
+}
+
+// LostFacts returns the facts that carry out an Unknown, one for each task.
+func (p *Plan) LostFacts(e Unknown) []protocol.Fact {
+	facts := make([]protocol.Fact, len(e.Tasks))
+	for i, k := range e.Tasks {
+		inputs, _ := p.InputsDigest(k)
+		chosen := ChosenFor(p.Job, p.Manifest, k)
+		run := &protocol.Failure{Task: k, Inputs: inputs, Kind: protocol.FailUnknown, Text: LostText(chosen.ID)}
+		facts[i] = protocol.Fact{Job: p.Job, Kind: protocol.FailedRun, Run: run}
+	}
+	return facts
 }
 
 // narrowToChosen returns the tasks that have the same chosen node as the first, and that node. It

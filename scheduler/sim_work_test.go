@@ -102,11 +102,9 @@ func (n *simNode) perform(effects []Effect) {
 		case Shed:
 			n.shed(e)
 		case Unknown:
-			for _, k := range e.Tasks {
-				inputs, _ := n.plan.InputsDigest(k)
-				f := &protocol.Failure{Task: k, Inputs: inputs, Kind: protocol.FailUnknown, Text: LostText("")}
-				n.s.seen.failed(n, k, f)
-				n.state(protocol.Fact{Kind: protocol.FailedRun, Run: f})
+			for _, f := range n.plan.LostFacts(e) {
+				n.s.seen.failed(n, f.Run.Task, f.Run)
+				n.state(f)
 			}
 		case Noted:
 			if n.s.verbose {

@@ -65,7 +65,9 @@ func (l *loop) perform(now time.Time, effects []scheduler.Effect) {
 		case scheduler.Shed:
 			l.shed(e)
 		case scheduler.Unknown:
-			l.publishLost(now, e)
+			if j := l.jobs[e.Job]; j != nil {
+				l.publish(now, j.plan.LostFacts(e)...)
+			}
 		case scheduler.Noted:
 			l.Logger.LogAttrs(context.Background(), slog.LevelInfo, e.What,
 				slog.String("job", e.Job.String()), slog.String("task", e.Task.String()), slog.String("peer", e.Peer.String()), slog.String("why", e.Why))
@@ -73,13 +75,14 @@ func (l *loop) perform(now time.Time, effects []scheduler.Effect) {
 	}
 }
 
-// publish dates and signs a fact, adds it to the ledger and sends it to the job's coordinators.
-func (l *loop) publish(now time.Time, f protocol.Fact) {
-	j := l.jobs[f.Job]
+// publish dates and signs one or more facts of a job, adds them to its ledger and sends them to its coordinators.
+// Adding causes a tick, which would repeat the rest of a decision, so the facts of one decision must come together.
+func (l *loop) publish(now time.Time, facts ...protocol.Fact) {
+	j := l.jobs[facts[0].Job]
 	if j == nil {
 		return
 	}
-	if b, ok := l.sign(now, f); ok {
+	if b, ok := l.sign(now, facts...); ok {
 		l.add(now, j, b)
 		l.forward(now, j, b)
 	}
@@ -97,21 +100,6 @@ func (l *loop) sign(now time.Time, facts ...protocol.Fact) (b ledger.Batch, ok b
 		b.Facts = append(b.Facts, fact)
 	}
 	return b, true
-}
-
-// publishLost records that tasks were lost with the only node that was allowed to run them.
-func (l *loop) publishLost(now time.Time, e scheduler.Unknown) {
-	j := l.jobs[e.Job]
-	if j == nil {
-		return
-	}
-	for _, k := range e.Tasks {
-		inputs, _ := j.plan.InputsDigest(k)
-		chosen := scheduler.ChosenFor(e.Job, j.plan.Manifest, k)
-		l.publish(now, protocol.Fact{Job: e.Job, Kind: protocol.FailedRun, Run: &protocol.Failure{
-			Task: k, Inputs: inputs, Kind: protocol.FailUnknown, Text: scheduler.LostText(chosen.ID),
-		}})
-	}
 }
 
 // forward sends records to a job's coordinators until they acknowledge them.
