@@ -285,3 +285,49 @@ func TestCoordinatorCollectsClaimsAfterAHold(t *testing.T) {
 		t.Error("the coordinator offers nothing after the wait for claims")
 	}
 }
+
+// The vacancy is old, so the service does not wait for the server before it asks the laptop.
+func TestReplicaAwaitsAGatheringServer(t *testing.T) {
+	for _, isSuspect := range []bool{false, true} {
+		s, now := aloneCoordinator(1, serviceManifest(protocol.Service{Min: 1, Max: 1}))
+		server := s.cluster.live[0]
+		server.Has = simHas
+		laptop := server
+		laptop.ID = "laptop"
+		laptop.Portable = true
+		s.SetNodes(now, []Node{server, laptop})
+
+		// answer returns the tasks that the laptop wins while no time passes.
+		answer := func(effects []Effect, bids map[peer.ID]protocol.Bid) (won int) {
+			for handled := 0; len(effects) > 0; handled++ {
+				if handled > 100 {
+					t.Fatal("the offers have no end")
+				}
+				won += awards(effects[:1])[laptop.ID]
+				send, _ := effects[0].(Send)
+				effects = effects[1:]
+				if o, isOffer := send.Message.(*protocol.Offer); isOffer {
+					bid := bids[send.To]
+					bid.Job, bid.Reservation = o.Job, o.Reservation
+					effects = append(effects, s.Bid(now, send.To, &bid)...)
+				}
+			}
+			return won
+		}
+
+		answer(s.Begin(now), map[peer.ID]protocol.Bid{server.ID: {Refusal: "not yet"}, laptop.ID: {Refusal: "not yet"}})
+		now = now.Add(2 * noRoomAfter)
+		bids := map[peer.ID]protocol.Bid{server.ID: {Ticket: &protocol.Ticket{Renew: time.Minute}}, laptop.ID: {Tasks: 1}}
+		offers := s.Tick(now)
+		if isSuspect {
+			s.auction.restarts.nodes[server.ID] = nodeFailures{count: suspectAfter, last: now}
+		}
+		if won := answer(offers, bids); (won == 1) != isSuspect {
+			t.Errorf("with suspect=%t, the laptop gets %d replicas at once", isSuspect, won)
+		}
+		now = now.Add(noRoomAfter)
+		if !isSuspect && answer(s.Tick(now), bids) != 1 {
+			t.Error("the laptop gets no replica after the server has had its time")
+		}
+	}
+}

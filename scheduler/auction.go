@@ -20,8 +20,8 @@ import (
 //   - A task is awarded only if it is still wanted when its offer closes, and the award creates a claim.
 //   - Every bid for tasks is answered with an Award, if only an empty one, which releases the room that
 //     the bidder has reserved.
-//   - If an offer places none of its wanted tasks, no node that was asked is asked again at once. This node
-//     answers its own offers while no time passes, so it would otherwise repeat one forever.
+//   - An offer that places none of its wanted tasks is repeated only a bounded number of times while no time
+//     passes. This node answers its own offers in no time, so it would otherwise freeze.
 type auction struct {
 	plan     *Plan
 	clock    *jobClock
@@ -37,6 +37,7 @@ type auction struct {
 	router   *router
 	selector *selector
 	assigner *assigner
+	restarts *restartTracker // nil unless the job is a service
 
 	tickets tickets
 	search  roomSearch

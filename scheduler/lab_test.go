@@ -261,7 +261,7 @@ func (s *sim) awaitReplicas(want int) error {
 		s.elapse(s.service.load + 2*settledAfter)
 	}
 	if live, ready := len(s.service.live()), len(s.service.ready()); live != want || ready != want {
-		return fmt.Errorf("L1: there are %d replicas, of which %d are ready, instead of %d:%s", live, ready, want, s.describe())
+		s.seen.object("L1: there are %d replicas, of which %d are ready, instead of %d:%s", live, ready, want, s.describe())
 	}
 	return s.seen.broken
 }

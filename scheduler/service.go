@@ -57,6 +57,7 @@ func newSupervisor(s *Steward) *supervisor {
 	sv := &supervisor{plan: s.plan, role: &s.role, clock: s.clock, history: s.history, claims: s.claims, auction: s.auction, judge: s.judge}
 	sv.scaler = newScaler(spec)
 	sv.restarts = restartTracker{nodes: map[peer.ID]nodeFailures{}}
+	s.auction.restarts = &sv.restarts
 	sv.spreader = &spreader{auction: s.auction, restarts: &sv.restarts}
 	sv.rollout = newRollout(spec)
 	return sv

@@ -212,14 +212,6 @@ func TestSimulationRestartsReplicasInALab(t *testing.T) {
 	eachSeed(t, max(5, replay.Seeds()), failingLabService, func(c scenario) error { return newSim(c).runLab() })
 }
 
-// In this seed, a laptop bids for a replica that it must leave to the server, which is still gathering tickets.
-func TestLaptopDoesNotRepeatAnOfferToItself(t *testing.T) {
-	t.Parallel()
-	if err := newSim(failingLabService(97)).runLab(); err != nil {
-		t.Fatal(err)
-	}
-}
-
 func TestServiceStopsThirdRunOfATask(t *testing.T) {
 	s := startService(t, serviceScenario(1, 3, protocol.Service{Min: 1, Max: 1}))
 	s.each(up, func(n *simNode) { s.net.side[n.id] = n.index })

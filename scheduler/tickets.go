@@ -159,12 +159,16 @@ func (a *auction) noteSilence(now time.Time, node peer.ID) {
 }
 
 // awaitsStationary reports whether a portable node should leave the job's scripts to a stationary one that has
-// room, but has just become available and is still gathering tickets.
+// room, but has just become available and is still gathering tickets. It does not wait for one on which the job's
+// replicas keep failing.
 func (a *auction) awaitsStationary(now time.Time, n Node) bool {
 	if !n.Portable {
 		return false
 	}
 	gathering := slices.DeleteFunc(slices.Clone(a.cluster.live), func(other Node) bool {
+		if a.restarts != nil && a.restarts.isSuspect(now, other.ID) {
+			return true
+		}
 		t, known := a.tickets.at[other.ID]
 		return !known || t.Lacks != "" || t.Behind.Defined() || now.Sub(t.since) >= noRoomAfter
 	})
