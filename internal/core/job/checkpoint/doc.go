@@ -6,7 +6,8 @@
 // to the checkpoint, the worker stores all of that as a file set (snapshot.go), and sends a record of it to the
 // nodes that rank first for the job (replicate.go). The first few of them fetch the content, and the
 // others only remember that it exists. Each node keeps the newest records of a task's last two runs as
-// leases, which protect the content from garbage collection (records.go). When the job has ended, only
+// leases, which protect the content from garbage collection (records.go). A holder sends a record again
+// only if the witnesses have changed or its sender is gone (delivery.go). When the job has ended, only
 // the records of tasks that did not succeed remain for a few days, so that a retry can use them, and
 // while the job may reopen (maintain.go).
 //

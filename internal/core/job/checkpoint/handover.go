@@ -42,5 +42,10 @@ func (s *Service) handOverJob(ctx context.Context, job protocol.CID, makeCopies 
 	if makeCopies {
 		copies = s.copiesToRestore(m.Region, witnesses, m.Copies)
 	}
-	return s.replicateAll(ctx, job, witnesses, copies)
+	for _, r := range s.records.of(job) {
+		if err := s.replicateIfHeld(ctx, r, witnesses, copies); err != nil {
+			return err
+		}
+	}
+	return nil
 }

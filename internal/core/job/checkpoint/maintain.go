@@ -2,7 +2,7 @@ package checkpoint
 
 import (
 	"context"
-	"slices"
+	"math/rand/v2"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
@@ -24,9 +24,8 @@ const (
 
 // upkeep is what Run remembers about a job that has records.
 type upkeep struct {
-	state  protocol.JobState
-	asked  time.Time // when state was requested
-	sentTo []peer.ID // the witnesses that were last sent the records
+	state protocol.JobState
+	asked time.Time // when state was requested
 	// settled means that the job has ended in the epoch of state, and that the records of its successful
 	// tasks are gone.
 	settled bool
@@ -41,10 +40,11 @@ func isOver(st protocol.JobState, now time.Time) bool {
 }
 
 // Run maintains this node's records until ctx is canceled. It drops those that no run or retry
-// needs, and copies the others whenever their job's witnesses change.
+// needs, and replicates the others again whenever their delivery is outdated.
 func (s *Service) Run(ctx context.Context) {
 	var before map[protocol.CID]upkeep
-	for lifetime.Sleep(ctx, maintainEvery) {
+	// A random phase keeps nodes that have started together from asking the coordinators all at once.
+	for pause := rand.N(maintainEvery); lifetime.Sleep(ctx, pause); pause = maintainEvery {
 		after := map[protocol.CID]upkeep{}
 		for job, until := range s.records.deadlines() {
 			u := before[job]
@@ -94,12 +94,7 @@ func (s *Service) maintain(ctx context.Context, job protocol.CID, until time.Tim
 			return err
 		}
 	}
-	if witnesses := s.witnesses(job, u.state.Region, u.state.Wanted); !slices.Equal(witnesses, u.sentTo) {
-		if err = s.replicateAll(ctx, job, witnesses, s.copiesToRestore(u.state.Region, witnesses, u.state.Wanted)); err == nil {
-			u.sentTo = witnesses
-		}
-	}
-	return err
+	return s.redeliver(ctx, job, u.state)
 }
 
 // dropSucceeded drops the records of an ended job's successful tasks, which stay so if it reopens. It reports
@@ -117,17 +112,29 @@ func (s *Service) dropSucceeded(ctx context.Context, job protocol.CID, st protoc
 	return st.State != protocol.StateFinal || len(succeeded) >= st.Parts || s.cfg.Cluster.Clock.Now().Sub(st.Finished) > keepForRetry, nil
 }
 
-// replicateAll replicates the checkpoints of a job. Of those whose content is elsewhere, it sends
-// nothing, so that no witness gives up an older copy for a record that it cannot fetch.
-func (s *Service) replicateAll(ctx context.Context, job protocol.CID, witnesses []peer.ID, copies int) error {
+// redeliver replicates the records of a job whose delivery is outdated. It stops at the first failure.
+func (s *Service) redeliver(ctx context.Context, job protocol.CID, st protocol.JobState) error {
+	witnesses := s.witnesses(job, st.Region, st.Wanted)
+	copies := s.copiesToRestore(st.Region, witnesses, st.Wanted)
 	for _, r := range s.records.of(job) {
-		local, err := s.cfg.Store.Complete(ctx, r.Root)
-		if err == nil && local {
-			err = s.replicate(ctx, r, witnesses, r.copies(copies))
+		if !s.isOutdated(s.records.delivery(r), witnesses) {
+			continue
 		}
-		if err != nil {
+		if err := s.replicateIfHeld(ctx, r, witnesses, copies); err != nil {
+			s.records.setDelivery(r, delivery{})
 			return err
 		}
+		s.records.setDelivery(r, delivery{s.cfg.Cluster.ID(), witnesses})
 	}
 	return nil
+}
+
+// replicateIfHeld replicates a checkpoint whose content is on this node. Of any other it sends nothing, so that no
+// witness gives up an older copy for a record that it cannot fetch.
+func (s *Service) replicateIfHeld(ctx context.Context, r record, witnesses []peer.ID, copies int) error {
+	local, err := s.cfg.Store.Complete(ctx, r.Root)
+	if err != nil || !local {
+		return err
+	}
+	return s.replicate(ctx, r, witnesses, r.copies(copies))
 }

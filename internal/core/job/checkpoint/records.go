@@ -20,8 +20,9 @@ type records struct {
 }
 
 type jobRecords struct {
-	until time.Time // when the job expires
-	tasks map[protocol.Key]history
+	until      time.Time // when the job expires
+	tasks      map[protocol.Key]history
+	deliveries map[record]delivery // only of records in tasks
 }
 
 // loadRecords reads the records from the store's leases.
@@ -40,7 +41,7 @@ func loadRecords(store *storage.Store) (*records, error) {
 func (t *records) remember(r record, until time.Time) {
 	j := t.jobs[r.Job]
 	if j == nil {
-		j = &jobRecords{until: until, tasks: map[protocol.Key]history{}}
+		j = &jobRecords{until: until, tasks: map[protocol.Key]history{}, deliveries: map[record]delivery{}}
 		t.jobs[r.Job] = j
 	}
 	before := j.tasks[r.Task]
@@ -48,6 +49,9 @@ func (t *records) remember(r record, until time.Time) {
 	j.tasks[r.Task] = kept
 
 	for _, old := range slices.Concat(before, history{r}) {
+		if !slices.Contains(kept, old) {
+			delete(j.deliveries, old)
+		}
 		sharesLease := func(k record) bool { return k.leaseName() == old.leaseName() }
 		if !slices.ContainsFunc(kept, sharesLease) {
 			_ = t.store.Unlease(old.leaseName()) // if this fails, the lease expires with the job
@@ -55,8 +59,8 @@ func (t *records) remember(r record, until time.Time) {
 	}
 }
 
-// put stores a record, unless it adds nothing to its task's history.
-func (t *records) put(r record, until time.Time) error {
+// put stores a record and its delivery, unless the record adds nothing to its task's history.
+func (t *records) put(r record, until time.Time, d delivery) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if j := t.jobs[r.Job]; j != nil && slices.Equal(j.tasks[r.Task].with(r), j.tasks[r.Task]) {
@@ -66,7 +70,33 @@ func (t *records) put(r record, until time.Time) error {
 		return err
 	}
 	t.remember(r, until)
+	t.jobs[r.Job].setDelivery(r, d)
 	return nil
+}
+
+// delivery returns the delivery of a record.
+func (t *records) delivery(r record) delivery {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if j := t.jobs[r.Job]; j != nil {
+		return j.deliveries[r]
+	}
+	return delivery{}
+}
+
+// setDelivery replaces the delivery of a record, if this node still has that record.
+func (t *records) setDelivery(r record, d delivery) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if j := t.jobs[r.Job]; j != nil {
+		j.setDelivery(r, d)
+	}
+}
+
+func (j *jobRecords) setDelivery(r record, d delivery) {
+	if slices.Contains(j.tasks[r.Task], r) {
+		j.deliveries[r] = d
+	}
 }
 
 // get returns a task's history.
@@ -124,6 +154,7 @@ func (t *records) remove(r record) error {
 	if err := t.store.Unlease(r.leaseName()); err != nil {
 		return err
 	}
+	delete(j.deliveries, r)
 	j.tasks[r.Task] = j.tasks[r.Task].without(func(o record) bool { return o == r })
 	if len(j.tasks[r.Task]) == 0 {
 		delete(j.tasks, r.Task)

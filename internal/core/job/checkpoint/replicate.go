@@ -161,6 +161,7 @@ func (s *Service) keep(ctx context.Context, from peer.ID, q *keepRequest) error 
 	if kept := s.records.get(r.Job, r.Task).with(r); !slices.ContainsFunc(kept, r.sameCheckpoint) {
 		return nil
 	}
+	d := s.newDelivery(from, r.Job, m) // before the fetch, during which witnesses may be lost
 	if q.Content {
 		select {
 		case s.fetches <- struct{}{}:
@@ -174,7 +175,7 @@ func (s *Service) keep(ctx context.Context, from peer.ID, q *keepRequest) error 
 			return err
 		}
 	}
-	return s.records.put(r, m.KeepUntil)
+	return s.records.put(r, m.KeepUntil, d)
 }
 
 // replicate copies a checkpoint to the first witnesses that accept it, and then tells the remaining

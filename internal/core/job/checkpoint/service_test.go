@@ -257,7 +257,7 @@ func TestEndThatMayBecomeVoidKeepsEverything(t *testing.T) {
 		files, err := first.cfg.Store.Add(t.Context(), protocol.CodecRaw, []byte("inherited"))
 		jobtest.Must(t, err)
 		inherited := record{Job: f.work.Job, Task: protocol.Key{Stage: 1}, Version: 1, Root: files}
-		jobtest.Must(t, first.records.put(inherited, f.work.Manifest.KeepUntil))
+		jobtest.Must(t, first.records.put(inherited, f.work.Manifest.KeepUntil, delivery{}))
 		var u upkeep
 		round := func(st protocol.JobState, wantLeases int) {
 			t.Helper()
