@@ -255,7 +255,8 @@ func (l *loop) merge(now time.Time, j *job, b ledger.Batch, fromDisk bool) {
 	if j.plan.Ledger.Epoch() > epoch && !fromDisk {
 		l.beginEpoch(now, j)
 	}
-	if len(added.Receipts)+len(added.Facts) > 0 {
+	hasGrown := len(added.Receipts)+len(added.Facts) > 0
+	if hasGrown {
 		l.perform(now, j.coordinator.Object(now, witness{l, j.plan.Job})) // before the end can stop a run
 	}
 	if !j.ended && j.plan.Ended() != nil {
@@ -264,9 +265,10 @@ func (l *loop) merge(now time.Time, j *job, b ledger.Batch, fromDisk bool) {
 	if j.ended && j.plan.Ended() == nil {
 		l.reopen(now, j)
 	}
-	if !j.ended {
+	// A tick may have published these records. If the ledger kept none, another tick would publish them again.
+	if !j.ended && (hasGrown || fromDisk) {
 		l.tickJob(now, j)
-	} else if len(added.Receipts)+len(added.Facts) > 0 {
+	} else if j.ended && hasGrown {
 		l.uphold(now, j)
 		if was != nil {
 			l.amend(j, was)

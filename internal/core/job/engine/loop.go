@@ -54,7 +54,7 @@ type loop struct {
 	open    openJobs
 	granted map[uint64]chan struct{}            // by the call slots that are waiting
 	seated  map[jobTask]context.CancelCauseFunc // of the ranks in RunSeat
-	inbox   []protocol.Message                  // from this node to itself
+	inbox   eventqueue.Inbox[protocol.Message]  // from this node to itself
 
 	reopened chan struct{} // wakes enforceRemovals
 
@@ -213,7 +213,7 @@ func (l *loop) busy() bool {
 }
 
 func (l *loop) messagesPending() bool {
-	return l.dispatcher.acks.Pending() || l.courier.Waiting() > 0
+	return len(l.inbox) > 0 || l.dispatcher.acks.Pending() || l.courier.Waiting() > 0
 }
 
 // tick does everything that is due.
@@ -412,9 +412,5 @@ func (l *loop) send(to peer.ID, m protocol.Message) {
 
 // flushInbox handles the messages that this node has sent to itself.
 func (l *loop) flushInbox(now time.Time) {
-	for len(l.inbox) > 0 {
-		m := l.inbox[0]
-		l.inbox = l.inbox[1:]
-		l.dispatcher.handle(now, l.id, m)
-	}
+	l.inbox.Flush(func(m protocol.Message) { l.dispatcher.handle(now, l.id, m) })
 }
