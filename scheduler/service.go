@@ -58,7 +58,7 @@ func newSupervisor(s *Steward) *supervisor {
 	sv.scaler = newScaler(spec)
 	sv.restarts = restartTracker{nodes: map[peer.ID]nodeFailures{}}
 	s.auction.restarts = &sv.restarts
-	sv.spreader = &spreader{auction: s.auction, restarts: &sv.restarts}
+	sv.spreader = &spreader{auction: s.auction}
 	sv.rollout = newRollout(spec)
 	return sv
 }

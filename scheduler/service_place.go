@@ -26,8 +26,7 @@ const (
 //
 // Invariant: at most one offer is open, with one task, so each choice knows the outcome of the last.
 type spreader struct {
-	auction  *auction
-	restarts *restartTracker
+	auction *auction
 
 	counts      map[peer.ID]int // the replicas that stay on each node
 	maySpread   bool
@@ -132,7 +131,7 @@ func (p *spreader) bestNodes(now time.Time) []Node {
 	order := func(x, y Node) int {
 		return cmp.Or(
 			lists.TrueFirst(!p.isFull(x.ID), !p.isFull(y.ID)),
-			lists.TrueFirst(!p.restarts.isSuspect(now, x.ID), !p.restarts.isSuspect(now, y.ID)),
+			lists.TrueFirst(!a.isSuspect(now, x.ID), !a.isSuspect(now, y.ID)),
 			lists.TrueFirst(!a.plan.prefersStationary(x, withRoom), !a.plan.prefersStationary(y, withRoom)),
 			cmp.Compare(p.counts[x.ID], p.counts[y.ID]),
 		)
@@ -150,19 +149,18 @@ func (p *spreader) emptierNodes(now time.Time) []Node {
 	nodes := p.auction.cluster.capable(0)
 	withRoom := p.withRoom(now, nodes)
 	return slices.DeleteFunc(nodes, func(n Node) bool {
-		return p.counts[n.ID]+2 > most || p.restarts.isSuspect(now, n.ID) || p.auction.plan.prefersStationary(n, withRoom)
+		return p.counts[n.ID]+2 > most || p.auction.isSuspect(now, n.ID) || p.auction.plan.prefersStationary(n, withRoom)
 	})
 }
 
-// withRoom returns those of some nodes that are not known to be full, and where replicas do not keep failing.
+// withRoom returns the nodes of a list to which a portable node may leave a replica.
 func (p *spreader) withRoom(now time.Time, nodes []Node) []Node {
-	return slices.DeleteFunc(slices.Clone(nodes), func(n Node) bool { return p.isFull(n.ID) || p.restarts.isSuspect(now, n.ID) })
+	return slices.DeleteFunc(p.auction.promising(now, nodes), func(n Node) bool { return slices.Contains(p.portTaken, n.ID) })
 }
 
 // isFull reports whether a node has answered the last offer by saying that it has no room, or lacks the port.
 func (p *spreader) isFull(node peer.ID) bool {
-	t := p.auction.tickets.at[node]
-	return t.Lacks != "" || t.Behind.Defined() || slices.Contains(p.portTaken, node)
+	return p.auction.tickets.showsNoRoom(node) || slices.Contains(p.portTaken, node)
 }
 
 // fullNodes reports whether a vacancy has found no room anywhere. If so, it returns the nodes on which room

@@ -159,20 +159,34 @@ func (a *auction) noteSilence(now time.Time, node peer.ID) {
 }
 
 // awaitsStationary reports whether a portable node should leave the job's scripts to a stationary one that has
-// room, but has just become available and is still gathering tickets. It does not wait for one on which the job's
-// replicas keep failing.
+// room, but has just become available and is still gathering tickets.
 func (a *auction) awaitsStationary(now time.Time, n Node) bool {
 	if !n.Portable {
 		return false
 	}
-	gathering := slices.DeleteFunc(slices.Clone(a.cluster.live), func(other Node) bool {
-		if a.restarts != nil && a.restarts.isSuspect(now, other.ID) {
-			return true
-		}
+	gathering := slices.DeleteFunc(a.promising(now, a.cluster.live), func(other Node) bool {
 		t, known := a.tickets.at[other.ID]
-		return !known || t.Lacks != "" || t.Behind.Defined() || now.Sub(t.since) >= noRoomAfter
+		return !known || now.Sub(t.since) >= noRoomAfter
 	})
 	return a.plan.prefersStationary(n, gathering)
+}
+
+// promising returns the nodes of a list that are not known to be full, and on which replicas do not keep failing.
+func (a *auction) promising(now time.Time, nodes []Node) []Node {
+	return slices.DeleteFunc(slices.Clone(nodes), func(n Node) bool {
+		return a.tickets.showsNoRoom(n.ID) || a.isSuspect(now, n.ID)
+	})
+}
+
+// isSuspect reports whether the job is a service whose replicas keep failing on a node.
+func (a *auction) isSuspect(now time.Time, node peer.ID) bool {
+	return a.restarts != nil && a.restarts.isSuspect(now, node)
+}
+
+// showsNoRoom reports whether the job's ticket at a node waits for room, or behind another job.
+func (ts *tickets) showsNoRoom(node peer.ID) bool {
+	t := ts.at[node]
+	return t.Lacks != "" || t.Behind.Defined()
 }
 
 // forgetLostTickets drops the tickets of nodes that have left, restarted or stopped accepting work, and
