@@ -130,8 +130,8 @@ func (n *Node) openJobs() (err error) {
 		},
 	}
 	n.Checkpoints, err = checkpoint.New(checkpoint.Config{
-		Cluster: n.Cluster, Store: n.Store, Replicas: n.Replicas, JobState: n.Jobs.Lookup, Runs: n.Jobs.Runs,
-		Scratch: scratch, Logger: log,
+		Cluster: n.Cluster, Store: n.Store, Replicas: n.Replicas, JobState: n.Jobs.Lookup, Glance: n.Jobs.Glance,
+		Runs: n.Jobs.Runs, Scratch: scratch, Logger: log,
 	})
 	if err != nil {
 		return err

@@ -8,6 +8,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/internal/base/lifetime"
+	"github.com/meshnode/meshnode/internal/core/job/client"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -26,7 +27,7 @@ const (
 type upkeep struct {
 	state protocol.JobState
 	asked time.Time // when state was requested
-	// settled means that the job has ended in the epoch of state, and that the records of its successful
+	// settled means that the job has ended as state says, and that the records of its successful
 	// tasks are gone.
 	settled bool
 }
@@ -67,11 +68,12 @@ func (s *Service) maintain(ctx context.Context, job protocol.CID, until time.Tim
 	}
 	if !u.settled || time.Since(u.asked) >= recheckEvery {
 		u.asked = time.Now()
-		st, err := s.cfg.JobState(ctx, job)
+		st, err := s.nextState(ctx, now, job, u.state)
 		if err != nil {
 			return err
 		}
-		if st.Epoch != u.state.Epoch || !st.State.Ended() {
+		isSameEnd := st.State.Ended() && st.Epoch == u.state.Epoch && st.Finished.Equal(u.state.Finished)
+		if !isSameEnd {
 			u.settled = false
 		}
 		u.state = st
@@ -97,9 +99,33 @@ func (s *Service) maintain(ctx context.Context, job protocol.CID, until time.Tim
 	return s.redeliver(ctx, job, u.state)
 }
 
+// nextState returns the state of a job, given the last one. It believes a single coordinator, unless that newly shows
+// the job as over without success. The job may have reopened elsewhere, and would then need the records.
+func (s *Service) nextState(ctx context.Context, now time.Time, job protocol.CID, last protocol.JobState) (protocol.JobState, error) {
+	st := s.cfg.Glance(ctx, job)
+	if st == nil {
+		return s.cfg.JobState(ctx, job)
+	}
+	isKnownEnd := isOver(last, now) && st.Finished.Equal(last.Finished)
+	if isOver(*st, now) && !isKnownEnd && !client.Succeeded(st) {
+		return s.cfg.JobState(ctx, job)
+	}
+	return *st, nil
+}
+
 // dropSucceeded drops the records of an ended job's successful tasks, which stay so if it reopens. It reports
 // whether that is done: a node can learn that a job is final before it knows all of its runs.
 func (s *Service) dropSucceeded(ctx context.Context, job protocol.CID, st protocol.JobState) (done bool, err error) {
+	// The state alone usually shows that all tasks have succeeded, or none.
+	if client.Succeeded(&st) {
+		err := s.records.drop(job, func(k protocol.Key) bool { return !isInherited(k) })
+		return err == nil, err
+	}
+	mayLackRuns := st.State == protocol.StateFinal && st.CommandsDone < st.Parts
+	if st.CommandsDone == st.Unwell && !mayLackRuns {
+		return true, nil
+	}
+
 	succeeded := map[protocol.Key]bool{}
 	for _, r := range s.cfg.Runs(ctx, st) {
 		if r.Counts && r.Task.Stage == 0 {

@@ -55,9 +55,16 @@ func newFixture(t *testing.T, members int) *fixture {
 		}
 		return protocol.JobState{State: protocol.StateRunning, Wanted: 2}, nil
 	}
+	glance := func(ctx context.Context, job protocol.CID) *protocol.JobState {
+		st, _ := jobState(ctx, job)
+		return &st
+	}
 	f.Mesh = clustertest.New(t, clustertest.Config{Members: members, Setup: func(m *clustertest.Member) {
 		store, replicas := jobtest.Storage(t, m)
-		s, err := New(Config{Cluster: m.Cluster, Store: store, Replicas: replicas, JobState: jobState, Runs: runs, Logger: m.Logger, Scratch: t.TempDir()})
+		s, err := New(Config{
+			Cluster: m.Cluster, Store: store, Replicas: replicas, JobState: jobState, Glance: glance, Runs: runs,
+			Logger: m.Logger, Scratch: t.TempDir(),
+		})
 		jobtest.Must(t, err)
 		f.services[m.Index] = s
 		m.Run(s.Run)

@@ -137,6 +137,20 @@ func (c *Client) Lookup(ctx context.Context, job protocol.CID) (protocol.JobStat
 	return c.lookup(ctx, job, nil)
 }
 
+// Glance returns one coordinator's view of a job, which may be outdated. It costs at most one RPC, and none if this
+// node is a coordinator. It returns nil if that coordinator does not know the job, or does not respond.
+func (c *Client) Glance(ctx context.Context, job protocol.CID) *protocol.JobState {
+	coordinators := c.finder.coordinators(c.finder.regionOf(job), job)
+	if len(coordinators) == 0 {
+		return nil
+	}
+	if slices.Contains(coordinators, c.cluster.ID()) {
+		return c.local.State(ctx, job)
+	}
+	s, _ := c.finder.ask(ctx, coordinators[:1], job, coordinatorsWait)
+	return s
+}
+
 // lookup is Lookup for a caller that may know the job's coordinators from an earlier state.
 func (c *Client) lookup(ctx context.Context, job protocol.CID, coordinators []peer.ID) (protocol.JobState, error) {
 	if err := replica.CheckCID(job); err != nil {
@@ -238,8 +252,12 @@ func compareEpochs(a, b *protocol.JobState) int {
 
 // isPermanent reports whether a view shows an end that nothing voids. A node of an earlier release does not say.
 func isPermanent(s *protocol.JobState) bool {
-	succeeded := s.State == protocol.StateFinal && !s.Voidable && s.Unwell == 0 && s.Done == s.Total
-	return succeeded || s.State == protocol.StateCancelled
+	return Succeeded(s) || s.State == protocol.StateCancelled
+}
+
+// Succeeded reports whether a view shows that a job has ended, and has a successful result of every task.
+func Succeeded(s *protocol.JobState) bool {
+	return s.State == protocol.StateFinal && !s.Voidable && s.Unwell == 0 && s.Done == s.Total
 }
 
 // outlives reports whether one view has a live run, and the other an end that such a run voids. A run that has just
