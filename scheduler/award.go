@@ -125,7 +125,7 @@ func (a *auction) award(now time.Time, id uint64) []Effect {
 	return out
 }
 
-// passOver delays the next offer to bidders of which none was chosen. It would have the same outcome.
+// passOver backs off all bidders after an offer has placed nothing, because an immediate repeat would end the same way.
 func (a *auction) passOver(now time.Time, bidders []*bidder) {
 	for _, h := range bidders {
 		a.backoffs.start(h.id, now.Add(idleWait))

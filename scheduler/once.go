@@ -127,7 +127,7 @@ func (p *Plan) closed(k protocol.Key) bool {
 }
 
 // mayLackFailure reports whether task k is ready to run, but the ledger is so full of failures that it may have
-// dropped the task's, and would not keep another.
+// dropped the task's, or may drop the next.
 func (p *Plan) mayLackFailure(k protocol.Key) bool {
 	return p.Ledger.facts.failed >= maxFailures && !p.isDone(k) && p.ready(k)
 }

@@ -155,7 +155,7 @@ func (p *spreader) emptierNodes(now time.Time) []Node {
 
 // withRoom returns the nodes of a list to which a portable node may leave a replica.
 func (p *spreader) withRoom(now time.Time, nodes []Node) []Node {
-	return slices.DeleteFunc(p.auction.promising(now, nodes), func(n Node) bool { return slices.Contains(p.portTaken, n.ID) })
+	return slices.DeleteFunc(p.auction.withPossibleRoom(now, nodes), func(n Node) bool { return slices.Contains(p.portTaken, n.ID) })
 }
 
 // isFull reports whether a node has answered the last offer by saying that it has no room, or lacks the port.

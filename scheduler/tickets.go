@@ -164,15 +164,15 @@ func (a *auction) awaitsStationary(now time.Time, n Node) bool {
 	if !n.Portable {
 		return false
 	}
-	gathering := slices.DeleteFunc(a.promising(now, a.cluster.live), func(other Node) bool {
+	gathering := slices.DeleteFunc(a.withPossibleRoom(now, a.cluster.live), func(other Node) bool {
 		t, known := a.tickets.at[other.ID]
 		return !known || now.Sub(t.since) >= noRoomAfter
 	})
 	return a.plan.prefersStationary(n, gathering)
 }
 
-// promising returns the nodes of a list that are not known to be full, and on which replicas do not keep failing.
-func (a *auction) promising(now time.Time, nodes []Node) []Node {
+// withPossibleRoom returns the nodes of a list that are not known to be full, and on which replicas do not keep failing.
+func (a *auction) withPossibleRoom(now time.Time, nodes []Node) []Node {
 	return slices.DeleteFunc(slices.Clone(nodes), func(n Node) bool {
 		return a.tickets.showsNoRoom(n.ID) || a.isSuspect(now, n.ID)
 	})

@@ -119,6 +119,7 @@ var limitConstants = map[string]string{
 	"Checkpoints from which one `job retry` resumes":                         "batch.maxResumed",
 	"The file lists of all tasks of an array or a retry":                     "shellcmd.MaxHeads",
 	"Commands in one `each` job":                                             "protocol.MaxTasks protocol.MaxOnce",
+	"Failed runs that a job records":                                         "scheduler.maxFailures",
 	"Commands in one run of `each`":                                          "parallel.MaxJobs",
 	"Arguments in one run of `each`":                                         "parallel.MaxRecords",
 	"Nodes that run commands of `each --onall` at once":                      "each.maxNodesAtOnce",
