@@ -130,7 +130,7 @@ func (n *Node) openJobs() (err error) {
 		},
 	}
 	n.Checkpoints, err = checkpoint.New(checkpoint.Config{
-		Cluster: n.Cluster, Store: n.Store, Replicas: n.Replicas, JobState: n.Jobs.Lookup, Glance: n.Jobs.Glance,
+		Cluster: n.Cluster, Store: n.Store, Replicas: n.Replicas, JobState: n.Jobs.Lookup, StateFromOne: n.Jobs.StateFromOne,
 		Runs: n.Jobs.Runs, Scratch: scratch, Logger: log,
 	})
 	if err != nil {

@@ -24,7 +24,10 @@ func (s *Service) newDelivery(sender peer.ID, job protocol.CID, m *protocol.Mani
 }
 
 // isOutdated reports whether a record must be replicated again, given the current witnesses. A sender that is gone may
-// have stopped halfway.
+// have stopped halfway. So may one in another region, whose failure this node would not notice.
 func (s *Service) isOutdated(d delivery, witnesses []peer.ID) bool {
-	return d.sender == "" || !slices.Equal(d.witnesses, witnesses) || s.cfg.Cluster.Gone(d.sender)
+	if d.sender == "" || !slices.Equal(d.witnesses, witnesses) {
+		return true
+	}
+	return s.cfg.Cluster.Gone(d.sender) || s.cfg.Cluster.IsRemote(d.sender)
 }

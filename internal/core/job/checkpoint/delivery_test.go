@@ -2,6 +2,7 @@ package checkpoint
 
 import (
 	"context"
+	"slices"
 	"testing"
 	"time"
 
@@ -40,6 +41,8 @@ func TestCheckpointIsSentOnlyAfterAChange(t *testing.T) {
 // The worker stores nothing for others, so the witnesses stay the same whatever happens to it.
 func TestInterruptedSaveIsCompleted(t *testing.T) {
 	type interruption func(f *fixture, worker int, p *publisher, root protocol.CID)
+	canceled, cancel := context.WithCancel(context.Background())
+	cancel()
 	sendToFirst := func(f *fixture, p *publisher, root protocol.CID) {
 		r, err := p.advance(root)
 		jobtest.Must(f.t, err)
@@ -55,9 +58,12 @@ func TestInterruptedSaveIsCompleted(t *testing.T) {
 			sendToFirst(f, p, root)
 			f.Restart(worker)
 		},
+		"inherited files are not sent": func(f *fixture, _ int, p *publisher, root protocol.CID) {
+			if p.service.KeepInherited(canceled, f.work.Job, f.work.Manifest, 2, root) == nil {
+				f.t.Fatal("the files were sent")
+			}
+		},
 		"the save is canceled": func(f *fixture, _ int, p *publisher, root protocol.CID) {
-			canceled, cancel := context.WithCancel(f.t.Context())
-			cancel()
 			if p.publish(canceled, root) == nil {
 				f.t.Fatal("the save has succeeded")
 			}
@@ -77,9 +83,22 @@ func TestInterruptedSaveIsCompleted(t *testing.T) {
 				interrupt(f, worker, &s.publisher, root)
 				f.await("the second witness has a copy", func() bool {
 					complete, _ := second.cfg.Store.Complete(t.Context(), root)
-					return complete && second.records.get(f.work.Job, f.work.Task)[0].Root == root
+					return complete && slices.ContainsFunc(second.records.of(f.work.Job), func(r record) bool { return r.Root == root })
 				})
 			})
 		})
 	}
+}
+
+func TestDeliveryFromAnotherRegionIsRepeated(t *testing.T) {
+	clustertest.Run(t, func(t *testing.T) {
+		regions := []string{"home", "home", "far"}
+		mesh := clustertest.New(t, clustertest.Config{Members: len(regions), Region: func(i int) string { return regions[i] }})
+		s := Service{cfg: Config{Cluster: mesh.Member(0).Cluster}}
+		for i, region := range regions {
+			if got := s.isOutdated(delivery{sender: mesh.ID(i)}, nil); got != (region == "far") {
+				t.Errorf("isOutdated is %t for a sender in the region %s", got, region)
+			}
+		}
+	})
 }

@@ -7,9 +7,9 @@
 // nodes that rank first for the job (replicate.go). The first few of them fetch the content, and the
 // others only remember that it exists. Each node keeps the newest records of a task's last two runs as
 // leases, which protect the content from garbage collection (records.go). A holder sends a record again
-// only if the witnesses have changed or its sender is gone (delivery.go). When the job has ended, only
-// the records of tasks that did not succeed remain for a few days, so that a retry can use them, and
-// while the job may reopen (maintain.go).
+// whenever some copies may be missing (delivery.go). When the job has ended, only the records of tasks
+// that did not succeed remain for a few days, so that a retry can use them, and while the job may
+// reopen (maintain.go).
 //
 // Saves keep to a rate (pace.go). Each names the files that the script has written and that it lacks (omitted.go).
 // If a job ends while a script waits to run again, its outputs come back from its checkpoint (report.go).

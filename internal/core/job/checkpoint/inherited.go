@@ -18,7 +18,10 @@ func isInherited(k protocol.Key) bool { return k.Stage > 0 }
 // It replaces one with a lower version, which must be positive.
 func (s *Service) KeepInherited(ctx context.Context, job protocol.CID, m *protocol.Manifest, version int, root protocol.CID) error {
 	r := record{Job: job, Task: inheritedKey(m), Version: int64(version), Root: root}
-	return s.replicate(ctx, r, s.witnesses(job, m.Region, m.Copies), m.Copies)
+	if err := s.storeRecord(r, m); err != nil {
+		return err
+	}
+	return s.sendRecord(ctx, r, m)
 }
 
 // FetchInherited is like Fetch for the DAG of KeepInherited.

@@ -30,6 +30,8 @@ type upkeep struct {
 	// settled means that the job has ended as state says, and that the records of its successful
 	// tasks are gone.
 	settled bool
+	// wasOver means that the job was over already when state was requested, so nextState has verified the end.
+	wasOver bool
 }
 
 // isOver reports whether a job has ended and cannot reopen. Until then, a node that is out of reach may
@@ -62,13 +64,13 @@ func (s *Service) Run(ctx context.Context) {
 func (s *Service) maintain(ctx context.Context, job protocol.CID, until time.Time, u *upkeep) (err error) {
 	all := func(protocol.Key) bool { return true }
 	now := s.cfg.Cluster.Clock.Now()
-	tooLateForRetry := isOver(u.state, now) && now.Sub(u.state.Finished) > keepForRetry
+	tooLateForRetry := u.wasOver && now.Sub(u.state.Finished) > keepForRetry
 	if now.After(until) || tooLateForRetry {
 		return s.records.drop(job, all)
 	}
 	if !u.settled || time.Since(u.asked) >= recheckEvery {
 		u.asked = time.Now()
-		st, err := s.nextState(ctx, now, job, u.state)
+		st, err := s.nextState(ctx, now, job, u)
 		if err != nil {
 			return err
 		}
@@ -77,6 +79,7 @@ func (s *Service) maintain(ctx context.Context, job protocol.CID, until time.Tim
 			u.settled = false
 		}
 		u.state = st
+		u.wasOver = isOver(st, now)
 		if st.Removal != nil {
 			return s.records.drop(job, all)
 		}
@@ -101,12 +104,12 @@ func (s *Service) maintain(ctx context.Context, job protocol.CID, until time.Tim
 
 // nextState returns the state of a job, given the last one. It believes a single coordinator, unless that newly shows
 // the job as over without success. The job may have reopened elsewhere, and would then need the records.
-func (s *Service) nextState(ctx context.Context, now time.Time, job protocol.CID, last protocol.JobState) (protocol.JobState, error) {
-	st := s.cfg.Glance(ctx, job)
+func (s *Service) nextState(ctx context.Context, now time.Time, job protocol.CID, last *upkeep) (protocol.JobState, error) {
+	st := s.cfg.StateFromOne(ctx, job)
 	if st == nil {
 		return s.cfg.JobState(ctx, job)
 	}
-	isKnownEnd := isOver(last, now) && st.Finished.Equal(last.Finished)
+	isKnownEnd := last.wasOver && st.Finished.Equal(last.state.Finished)
 	if isOver(*st, now) && !isKnownEnd && !client.Succeeded(st) {
 		return s.cfg.JobState(ctx, job)
 	}

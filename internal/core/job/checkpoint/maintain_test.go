@@ -14,6 +14,7 @@ func TestOneCoordinatorIsBelievedOnlyIfThatIsSafe(t *testing.T) {
 	type view = protocol.JobState
 	running := view{State: protocol.StateRunning}
 	voidable := view{State: protocol.StateFailed, Voidable: true}
+	expired := view{State: protocol.StateFailed, Voidable: true, RunUntil: time.Now().Add(-time.Second)}
 	over := view{State: protocol.StateFailed}
 	for name, c := range map[string]struct {
 		last     view
@@ -27,14 +28,16 @@ func TestOneCoordinatorIsBelievedOnlyIfThatIsSafe(t *testing.T) {
 		"no response":     {running, nil, false},
 		"over":            {running, &over, false},
 		"became firm":     {voidable, &over, false},
+		"just expired":    {expired, &expired, false},
 		"another end":     {over, &view{State: protocol.StateFailed, Finished: time.Now()}, false},
 		"lacks a receipt": {running, &view{State: protocol.StateFinal, Total: 2, Done: 1}, false},
 	} {
 		s := Service{cfg: Config{
-			Glance:   func(context.Context, protocol.CID) *view { return c.seen },
-			JobState: func(context.Context, protocol.CID) (view, error) { return view{Name: "merged"}, nil },
+			StateFromOne: func(context.Context, protocol.CID) *view { return c.seen },
+			JobState:     func(context.Context, protocol.CID) (view, error) { return view{Name: "merged"}, nil },
 		}}
-		if got, err := s.nextState(t.Context(), time.Now(), "", c.last); err != nil || (got.Name != "merged") != c.believed {
+		last := upkeep{state: c.last, wasOver: isOver(c.last, expired.RunUntil)}
+		if got, err := s.nextState(t.Context(), time.Now(), "", &last); err != nil || (got.Name != "merged") != c.believed {
 			t.Errorf("%s: got the view %q, %v", name, got.Name, err)
 		}
 	}

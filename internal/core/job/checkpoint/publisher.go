@@ -74,7 +74,7 @@ func (p *publisher) publish(ctx context.Context, root protocol.CID) error {
 func (p *publisher) advance(root protocol.CID) (record, error) {
 	w := p.work
 	r := record{Job: w.Job, Task: w.Task, Version: p.version + 1, Root: root, Run: w.Run, Base: p.base}
-	if err := p.store(r); err != nil {
+	if err := p.service.storeRecord(r, w.Manifest); err != nil {
 		return r, err
 	}
 
@@ -84,12 +84,6 @@ func (p *publisher) advance(root protocol.CID) (record, error) {
 	}
 	p.version, p.last, p.release = r.Version, r, release
 	return r, nil
-}
-
-// store stores a record that this node is about to send.
-func (p *publisher) store(r record) error {
-	s, m := p.service, p.work.Manifest
-	return s.records.put(r, m.KeepUntil, s.newDelivery(s.cfg.Cluster.ID(), r.Job, m))
 }
 
 // defend keeps the run's record the newest until ctx is canceled. A run that has resumed begins at once,
@@ -152,12 +146,17 @@ func (p *publisher) withdraw(ctx context.Context) error {
 	}
 	p.last.Withdrawn = true
 	return errors.Join(
-		p.store(p.last),
+		p.service.storeRecord(p.last, p.work.Manifest),
 		p.service.sendRecord(ctx, p.last, p.work.Manifest),
 	)
 }
 
-// sendRecord replicates a record to its job's witnesses. If that fails, Run tries again.
+// storeRecord stores a record that this node is about to send.
+func (s *Service) storeRecord(r record, m *protocol.Manifest) error {
+	return s.records.put(r, m.KeepUntil, s.newDelivery(s.cfg.Cluster.ID(), r.Job, m))
+}
+
+// sendRecord replicates a stored record to its job's witnesses. If that fails, Run tries again.
 func (s *Service) sendRecord(ctx context.Context, r record, m *protocol.Manifest) error {
 	if err := s.replicate(ctx, r, s.witnesses(r.Job, m.Region, m.Copies), r.copies(m.Copies)); err != nil {
 		s.records.setDelivery(r, delivery{})

@@ -88,8 +88,8 @@ type Config struct {
 	Replicas *replica.Service
 	// JobState returns the state of a job; see client.Client.
 	JobState func(ctx context.Context, job protocol.CID) (protocol.JobState, error)
-	// Glance returns one coordinator's view of a job, or nil; see client.Client.
-	Glance func(ctx context.Context, job protocol.CID) *protocol.JobState
+	// StateFromOne returns one coordinator's view of a job, or nil; see client.Client.
+	StateFromOne func(ctx context.Context, job protocol.CID) *protocol.JobState
 	// Runs returns the finished runs of a job's tasks; see client.Client.
 	Runs    func(ctx context.Context, st protocol.JobState) []protocol.TaskRun
 	Logger  *slog.Logger

@@ -55,14 +55,14 @@ func newFixture(t *testing.T, members int) *fixture {
 		}
 		return protocol.JobState{State: protocol.StateRunning, Wanted: 2}, nil
 	}
-	glance := func(ctx context.Context, job protocol.CID) *protocol.JobState {
+	fromOne := func(ctx context.Context, job protocol.CID) *protocol.JobState {
 		st, _ := jobState(ctx, job)
 		return &st
 	}
 	f.Mesh = clustertest.New(t, clustertest.Config{Members: members, Setup: func(m *clustertest.Member) {
 		store, replicas := jobtest.Storage(t, m)
 		s, err := New(Config{
-			Cluster: m.Cluster, Store: store, Replicas: replicas, JobState: jobState, Glance: glance, Runs: runs,
+			Cluster: m.Cluster, Store: store, Replicas: replicas, JobState: jobState, StateFromOne: fromOne, Runs: runs,
 			Logger: m.Logger, Scratch: t.TempDir(),
 		})
 		jobtest.Must(t, err)

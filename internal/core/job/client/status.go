@@ -137,9 +137,9 @@ func (c *Client) Lookup(ctx context.Context, job protocol.CID) (protocol.JobStat
 	return c.lookup(ctx, job, nil)
 }
 
-// Glance returns one coordinator's view of a job, which may be outdated. It costs at most one RPC, and none if this
+// StateFromOne returns one coordinator's view of a job, which may be outdated. It costs at most one RPC, and none if this
 // node is a coordinator. It returns nil if that coordinator does not know the job, or does not respond.
-func (c *Client) Glance(ctx context.Context, job protocol.CID) *protocol.JobState {
+func (c *Client) StateFromOne(ctx context.Context, job protocol.CID) *protocol.JobState {
 	coordinators := c.finder.coordinators(c.finder.regionOf(job), job)
 	if len(coordinators) == 0 {
 		return nil
