@@ -286,10 +286,11 @@ sh -c 'trap "sleep 0.5; echo saved >$MESHNODE_CHECKPOINT; echo handled >&2; exit
 	job = a.expect(dir, 0, "", "submit", "wrapper.sh")
 	awaitLog(job, "ready")
 	a.must("job", "cancel", job)
+	retry := a.expect(dir, 0, "resuming from 1 checkpoint", "job", "retry", "--wait", job) // while the handler still runs
+	wantText(t, "the retry's output", a.must("job", "result", retry), "saved\n")
+	a.expect(dir, 1, "job retry wrapper.sh", "job", "wait", job)
 	awaitLog(job, "interrupted: the job was cancelled")
 	awaitLog(job, "ready\nhandled")
-	job = a.expect(dir, 0, "resuming from 1 checkpoint", "job", "retry", "--wait", job)
-	wantText(t, "the retry's output", a.must("job", "result", job), "saved\n")
 	a.expect(dir, 143, "time limit", "submit", "--wait", "--timeout", "0.2", "--grace", "0.2", "--", "trap '' TERM; sleep 1000")
 
 	job = a.expect(dir, 0, "", "submit", "--log-limit", "2MiB", "--", "head -c 3145728 /dev/zero | tr '\\0' '\\n'")

@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"strings"
+	"time"
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/quantity"
@@ -19,8 +20,12 @@ import (
 	"github.com/meshnode/meshnode/protocol"
 )
 
-// maxShadowed bounds the files that a warning names.
-const maxShadowed = 8
+const (
+	// maxShadowed bounds the files that a warning names.
+	maxShadowed = 8
+	// slowRetry is how long the submission of a script's retry may take before the user is told why.
+	slowRetry = 3 * time.Second
+)
 
 // Retry reruns the failed commands of a job as a new job, and prints that job's ID.
 func Retry(ctx context.Context, c *localapi.Client, steps *pipeline.Steps, job protocol.CID, o pipeline.RetryOptions, out Output) error {
@@ -28,7 +33,9 @@ func Retry(ctx context.Context, c *localapi.Client, steps *pipeline.Steps, job p
 	if err != nil {
 		return err
 	}
+	slow := time.AfterFunc(slowRetry, func() { explainDelay(plan, out.Stderr) })
 	retried, err := steps.SubmitRetry(ctx, plan)
+	slow.Stop()
 	if err != nil {
 		return err
 	}
@@ -43,6 +50,14 @@ func Retry(ctx context.Context, c *localapi.Client, steps *pipeline.Steps, job p
 		return err
 	}
 	return waitForRetry(ctx, c, retried.Job, out.Stderr)
+}
+
+// explainDelay says what the submission of a retry may be waiting for.
+func explainDelay(plan pipeline.RetryPlan, stderr io.Writer) {
+	mayResume := plan.Spec.Resume == nil || *plan.Spec.Resume
+	if plan.IsScript && mayResume {
+		fmt.Fprintln(stderr, "meshnode: waiting until the job's scripts have exited, and their files and checkpoints are copied")
+	}
 }
 
 // describeRetry says what runs again, and with which files.

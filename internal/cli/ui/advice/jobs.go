@@ -42,7 +42,11 @@ func JobError(st api.JobStatus) error {
 		}
 		return clierr.WithHint(err, "read every task's log with: meshnode job logs "+st.Job.String())
 	case protocol.StateCancelled:
-		return clierr.WithHint(fmt.Errorf("%s was cancelled", what), "run it again to get a result")
+		err := fmt.Errorf("%s was cancelled", what)
+		if st.Kind().Traits().FiniteScripts() {
+			return clierr.WithHint(err, "run it again, from its checkpoint if it has one: meshnode job retry "+st.Job.String())
+		}
+		return clierr.WithHint(err, "run it again to get a result")
 	}
 	return nil
 }

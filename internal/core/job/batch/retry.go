@@ -40,6 +40,9 @@ func (s *Service) Retry(ctx context.Context, id protocol.CID, spec api.RetrySpec
 	if !j.state.State.Ended() {
 		return api.Retried{}, fmt.Errorf("%w: it is %s, and only a job that has ended can be retried", api.ErrNotFinished, j.state.State)
 	}
+	if spec.Resume == nil || *spec.Resume {
+		s.stoppedRuns(ctx, j) // waits for them, because a script may save a last checkpoint in its grace period
+	}
 	out, err := s.retry(ctx, j, spec)
 	if err != nil && j.state.Uncommitted && !slices.Contains(s.Cluster.Alive(), j.state.Submitter) {
 		err = fmt.Errorf("%w; the job's submitter, node %s, went offline before its files were copied: "+
