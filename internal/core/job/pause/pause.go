@@ -62,8 +62,10 @@ type Switch struct {
 	path    string
 	changed chan struct{} // wakes Run
 
-	changing sync.Mutex // held for a whole change, so that the worker sees changes in order
-	applied  bool       // the members were last told that the node is paused; guarded by changing
+	// changing is full during a whole change, so that the worker sees changes in order. A change waits for the network,
+	// and a goroutine that waited for a mutex meanwhile would stop the clock of a simulated mesh.
+	changing chan struct{}
+	applied  bool // the members were last told that the node is paused; guarded by changing
 
 	mu    sync.Mutex
 	state api.Pause
@@ -72,7 +74,10 @@ type Switch struct {
 // New returns a Switch in the state that the node had when it stopped. It must be called before the
 // node joins its mesh, so that no member ever sees a paused node as available.
 func New(cfg Config) *Switch {
-	s := &Switch{cfg: cfg, path: filepath.Join(cfg.Dir, fileName), changed: make(chan struct{}, 1)}
+	s := &Switch{
+		cfg: cfg, path: filepath.Join(cfg.Dir, fileName),
+		changed: make(chan struct{}, 1), changing: make(chan struct{}, 1),
+	}
 	var r request
 	text, err := os.ReadFile(s.path)
 	if !errors.Is(err, fs.ErrNotExist) {
@@ -189,8 +194,8 @@ func (s *Switch) SetBusy(ctx context.Context, why string) {
 
 // change edits the state, and tells the worker and the members.
 func (s *Switch) change(ctx context.Context, edit func(*api.Pause) error) error {
-	s.changing.Lock()
-	defer s.changing.Unlock()
+	s.changing <- struct{}{}
+	defer func() { <-s.changing }()
 	next := s.state // only change writes it
 	if err := edit(&next); err != nil {
 		return err

@@ -93,3 +93,21 @@ func TestRunAppliesWatch(t *testing.T) {
 		}
 	})
 }
+
+// slowMembers take a second to learn of a change.
+type slowMembers struct{}
+
+func (slowMembers) SetPaused(bool) func() { return func() { time.Sleep(time.Second) } }
+
+func TestChangesTakeTurnsInVirtualTime(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		worker, began := &fakeWorker{}, time.Now()
+		s := New(Config{Dir: t.TempDir(), Worker: worker, Members: slowMembers{}, Logger: slog.New(slog.DiscardHandler)})
+		go s.SetBusy(t.Context(), "in use")
+		synctest.Wait()
+		s.SetBusy(t.Context(), "")
+		if took := time.Since(began); worker.Load() || took != 2*time.Second {
+			t.Errorf("after %v, the worker has paused = %v", took, worker.Load())
+		}
+	})
+}
