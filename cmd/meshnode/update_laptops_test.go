@@ -118,8 +118,24 @@ func updateWithLaptops(t *testing.T, release string) {
 	for _, p := range updated {
 		p.wantRanking(true, newcomer.name)
 	}
-	serverHasAll(append(laptops, newcomer)...)
+	// The newcomer's writes wait for no stationary node, and the server's report covers only the laptops.
+	for name, o := range w.files {
+		if o.allowed[0] != absent {
+			eventually(t, "the server gets "+name, func() bool { return server.holds(name) })
+		}
+	}
+	newcomer.kill()
+	m.meets(updated...)
+	serverHasAll(laptops...)
 	t.Logf("%d files, %d keys and %d swaps were acknowledged", len(w.files), len(w.keys), len(swaps.winners))
+}
+
+// holds reports whether a node has the whole of a file in the tree.
+func (p *process) holds(name string) bool {
+	p.t.Helper()
+	var info struct{ Holders []string }
+	p.json(&info, "fs", "stat", name)
+	return slices.Contains(info.Holders, p.id())
 }
 
 func (p *process) exposure() api.Exposure {
