@@ -132,17 +132,18 @@ func awayForDays(s *sim) {
 // TestSimulationLifetimes runs jobs from submission until they are forgotten.
 func TestSimulationLifetimes(t *testing.T) {
 	t.Parallel()
-	var committed, dropped atomic.Int64
+	var played, committed, dropped atomic.Int64
 	one := eachSeed(t, replay.Seeds()/3, newLifeScenario, func(c scenario) error {
 		s := newSim(c)
 		err := s.runLife()
+		played.Add(1)
 		if !s.life.committed.IsZero() {
 			committed.Add(1)
 		}
 		dropped.Add(int64(len(s.life.drops)))
 		return err
 	})
-	if !one && (dropped.Load() == 0 || committed.Load() < int64(replay.Seeds()/6)) {
+	if !one && (dropped.Load() == 0 || committed.Load() < played.Load()/2) {
 		t.Errorf("%d jobs were committed and %d copies of inputs released: the scenarios test nothing", committed.Load(), dropped.Load())
 	}
 }

@@ -15,7 +15,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix: # one machine each, because together they take longer than a job may
-        check: [slow, python, spark, recipes, images, systems, wide, simulate, drawn, race, coverage, builds, fuzz]
+        check: [go, slow, python, spark, recipes, images, systems, wide, simulate, drawn, race, coverage, builds, fuzz]
     steps:
       - uses: actions/checkout@v4
         with:

@@ -9,7 +9,7 @@ import (
 // of patterns for path.Match, which spaces separate. A pattern that matches a directory includes its files.
 //
 // An area's tests should take under three minutes on two cores. They need not include every test that merely
-// passes through its code, because a whole run follows before a change is merged.
+// passes through its code, because the hosted workflow runs all checks.
 type area struct {
 	dir      string // the directory to which files is relative
 	files    string

@@ -1,52 +1,27 @@
 package main
 
 import (
-	"maps"
 	"path"
 	"regexp"
-	"slices"
 	"strings"
 )
 
-// kind says what the name of a check means to .ci/run.
-type kind string
-
 const (
-	everything kind = "everything" // a file whose change calls for all checks
-	step       kind = "step"       // a step that runs whole or not at all
-	lint       kind = "lint"       // a Go package to lint
-	quick      kind = "test"       // a Go package whose default tests run
-	e2e        kind = "e2e"        // a file of tests with the e2e tag
-	page       kind = "page"       // a page whose examples run
-	python     kind = "python"     // a file of Python tests
-)
-
-const (
-	program     = "cmd/meshnode"
-	rules       = "internal/testkit/rules"
-	pythonTests = "python/tests"
+	rules = "internal/testkit/rules"
 	// foundations are the files on which every check depends.
 	foundations = "go.mod go.sum staticcheck.conf .ci/run .ci/steps"
-	// runnablePages are the pages whose examples the program's e2e tests run.
-	runnablePages = "README.md docs/manual/*.md docs/recipes/*.md"
 )
 
-// plan collects the checks for changed files.
+// planChanged returns the checks for changed files.
 //
 // Go's imports decide which packages are linted and tested. They cannot decide among the program's e2e tests
 // and the Python tests, which all run the whole program. There, a file selects the tests of its [areas], and a
 // source file that is in no area selects them all.
-type plan struct {
-	*tree
-	checks map[string]bool
-}
-
-// choose returns the checks for the changed files, sorted.
-func choose(t *tree, changed []string) []string {
-	p := plan{tree: t, checks: map[string]bool{}}
+func planChanged(t *tree, changed []string) plan {
+	p := newPlan(t)
 	for _, file := range changed {
 		if matches(foundations, file) {
-			return []string{string(everything) + " " + file}
+			return planAll(t)
 		}
 		p.add(quick, rules)
 		p.addSteps(file)
@@ -65,22 +40,7 @@ func choose(t *tree, changed []string) []string {
 			p.addGoTest(file)
 		}
 	}
-	return slices.Sorted(maps.Keys(p.checks))
-}
-
-func (p plan) add(k kind, names ...string) {
-	for _, name := range names {
-		p.checks[string(k)+" "+name] = true
-	}
-}
-
-// addE2E adds those files of a package that match the patterns and have the e2e tag.
-func (p plan) addE2E(dir, patterns string) {
-	for _, file := range p.glob(dir, patterns) {
-		if p.hasE2ETag(file) {
-			p.add(e2e, file)
-		}
-	}
+	return p
 }
 
 // addSteps adds the linters that read a file.
@@ -121,7 +81,7 @@ func (p plan) addAreas(file string) {
 func (p plan) addPage(file string) {
 	p.add(quick, program)
 	if matches(runnablePages, file) && p.exists(file) {
-		p.add(page, strings.TrimSuffix(path.Base(file), ".md"))
+		p.addExamples(file)
 	}
 }
 
@@ -142,10 +102,11 @@ func (p plan) addSource(file string) {
 		p.addAllPython()
 	}
 	if p.links("scheduler", owner) {
-		p.add(step, "simulate")
+		p.addSimulations()
 	}
 	if p.links("node/script", owner) { // the nodes, and the client's steps with files
-		p.add(step, "drawn")
+		p.add(step, "stories")
+		p.addSeeds()
 	}
 	if p.links("internal/cli/demo", owner) || p.links("examples/embed", owner) {
 		p.add(step, "demo")
@@ -165,10 +126,11 @@ func (p plan) addGoTest(file string) {
 		p.add(lint, dir)
 	}
 	if matches("scheduler", dir) {
-		p.add(step, "simulate")
+		p.addSimulations()
 	}
 	if strings.Contains(file, "drawn") {
-		p.add(step, "drawn")
+		p.add(step, "stories")
+		p.addSeeds()
 	}
 	if !p.hasE2ETag(file) {
 		p.add(quick, dir)
@@ -189,8 +151,6 @@ func (p plan) addPythonSource(file string) {
 		p.addAllPython()
 	}
 }
-
-func (p plan) addAllPython() { p.add(python, p.glob(pythonTests, "test_*.py")...) }
 
 // addPythonTest adds a file of Python tests and those that import it. Any test may use another kind of file.
 func (p plan) addPythonTest(file string) {

@@ -7,7 +7,9 @@ import (
 	"testing"
 )
 
-var loadOnce = sync.OnceValues(func() (*tree, error) { return loadTree("../../..") })
+const root = "../../.."
+
+var loadOnce = sync.OnceValues(func() (*tree, error) { return loadTree(root) })
 
 func repository(t *testing.T) *tree {
 	t.Helper()
@@ -18,10 +20,10 @@ func repository(t *testing.T) *tree {
 	return repo
 }
 
-func TestChoose(t *testing.T) {
+func TestChanged(t *testing.T) {
 	// Each string is a list of prefixes of checks.
 	for _, c := range []struct{ file, want, not string }{
-		{"go.mod", "everything go.mod", "test"},
+		{"go.mod", "test ...,e2e testnet/,python python/tests/test_ray,simulation,mesh-seed", "page"},
 		{"LICENSE", "test internal/testkit/rules", "e2e,python,step,test cmd"},
 		{"docs/manual/batch.md", "page batch,test cmd/meshnode,step site", "e2e,python,lint"},
 		{"mkdocs.yml", "step site", "e2e,python,test cmd"},
@@ -34,9 +36,9 @@ func TestChoose(t *testing.T) {
 		{"cmd/meshnode/e2e_sort_test.go", "e2e cmd/meshnode/e2e_sort", "test cmd,e2e cmd/meshnode/e2e_each"},
 		{"cmd/meshnode/process_test.go", "test cmd/meshnode,e2e cmd/meshnode/e2e_each", "python"},
 		{"cmd/meshnode/testdata/script/job.txtar", "test cmd/meshnode", "e2e"},
-		{"scheduler/auction.go", "test node,e2e testnet/,python python/tests/test_ray,step simulate,step demo", "test protocol,test api"},
+		{"scheduler/auction.go", "test node,e2e testnet/,python python/tests/test_ray,simulation,step demo", "test protocol,test api"},
 		{"scheduler/deleted.go", "test node", "test protocol"},
-		{"scheduler/gang_test.go", "test scheduler,step simulate", "test node,python"},
+		{"scheduler/gang_test.go", "test scheduler,simulation", "test node,python"},
 		{"internal/deleted/deleted.go", "step compat", "test internal/deleted,lint"},
 		{"internal/testkit/needs/needs.go", "test scheduler,e2e cmd/meshnode/e2e_each", "python"},
 		{"internal/server/webui/static/index.html", "step web,test internal/server/webui,e2e cmd/meshnode/e2e_ui", "python,lint"},
@@ -46,7 +48,7 @@ func TestChoose(t *testing.T) {
 		{"python/tests/test_pool.py", "python python/tests/test_pool,python python/tests/test_forks", "python python/tests/test_ray"},
 		{"python/tests/machines.py", "python python/tests/test_ray", "test cmd"},
 	} {
-		checks := "\n" + strings.Join(choose(repository(t), []string{c.file}), "\n")
+		checks := "\n" + strings.Join(planChanged(repository(t), []string{c.file}).sorted(), "\n")
 		for want := range strings.SplitSeq(c.want, ",") {
 			if !strings.Contains(checks, "\n"+want) {
 				t.Errorf("%s does not select %q", c.file, want)
@@ -87,7 +89,7 @@ func TestAreasCoverPython(t *testing.T) {
 			t.Errorf("add %s to an area in areas.go", file)
 		}
 	}
-	checks := choose(repo, sources)
+	checks := planChanged(repo, sources).sorted()
 	for _, file := range repo.glob(pythonTests, "test_*.py") {
 		if !slices.Contains(checks, "python "+file) {
 			t.Errorf("add %s to an area in areas.go", file)

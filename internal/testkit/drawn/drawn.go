@@ -14,6 +14,7 @@ import (
 	"flag"
 	"fmt"
 	"iter"
+	"math"
 	"os"
 	"path/filepath"
 	"slices"
@@ -29,7 +30,7 @@ import (
 )
 
 var (
-	seedsFlag   = flag.String("drawn.seeds", "1", "the seeds to play: N, FIRST-LAST, or FIRST- with -drawn.for")
+	seedsFlag   = flag.String("drawn.seeds", "1", "the seeds to play, with commas: N, FIRST-LAST, or FIRST- with -drawn.for")
 	forFlag     = flag.Duration("drawn.for", 0, "start no seed after this time")
 	storiesFlag = flag.String("drawn.stories", "", "play the files that match this pattern instead of seeds")
 	outFlag     = flag.String("drawn.out", "", "the directory for failed stories and the table of pairs; default: a new one")
@@ -105,28 +106,46 @@ func (r *runner) playSeeds() {
 	}
 }
 
-// parseSeeds returns the seeds of a range. With a limit, they end once that time has passed.
+// parseSeeds returns the seeds of a list of ranges, such as "2,8-10". With a limit, they end once that time has passed.
 func parseSeeds(text string, limit time.Duration) (iter.Seq[uint64], error) {
-	firstText, lastText, isRange := strings.Cut(text, "-")
-	isOpen := isRange && lastText == "" && limit > 0
-	if !isRange || isOpen {
-		lastText = firstText
-	}
-	first, firstErr := strconv.ParseUint(firstText, 10, 64)
-	last, lastErr := strconv.ParseUint(lastText, 10, 64)
-	if firstErr != nil || lastErr != nil || last < first {
-		return nil, fmt.Errorf("-drawn.seeds must be N, FIRST-LAST, or FIRST- with -drawn.for, but is %q", text)
+	var ranges []seedRange
+	for part := range strings.SplitSeq(text, ",") {
+		r, ok := parseRange(part, limit > 0)
+		if !ok {
+			return nil, fmt.Errorf("-drawn.seeds must list N, FIRST-LAST, or FIRST- with -drawn.for, but is %q", text)
+		}
+		ranges = append(ranges, r)
 	}
 
 	return func(yield func(uint64) bool) {
 		began := time.Now()
-		for seed := first; isOpen || seed <= last; seed++ {
-			isLate := limit > 0 && time.Since(began) > limit
-			if isLate || !yield(seed) {
-				return
+		for _, r := range ranges {
+			for seed := r.first; seed <= r.last; seed++ {
+				isLate := limit > 0 && time.Since(began) > limit
+				if isLate || !yield(seed) {
+					return
+				}
 			}
 		}
 	}, nil
+}
+
+// seedRange includes both of its ends.
+type seedRange struct{ first, last uint64 }
+
+func parseRange(text string, mayBeOpen bool) (r seedRange, ok bool) {
+	firstText, lastText, isRange := strings.Cut(text, "-")
+	first, err := strconv.ParseUint(firstText, 10, 63)
+	switch {
+	case err != nil:
+		return seedRange{}, false
+	case !isRange:
+		return seedRange{first, first}, true
+	case lastText == "":
+		return seedRange{first, math.MaxInt64}, mayBeOpen
+	}
+	last, err := strconv.ParseUint(lastText, 10, 63)
+	return seedRange{first, last}, err == nil && first <= last
 }
 
 // playFiles plays saved stories, and shows the steps of those that fail, or of all with -v. It leaves out those
