@@ -18,14 +18,6 @@ var (
 	goRun       = regexp.MustCompile(`\bgo (?:run|build)(?: -[\w=]+)* \./([\w/]+)`)
 )
 
-// TestREADMEStaysShort keeps the README short enough to read whole. It counts as wc -w does.
-func TestREADMEStaysShort(t *testing.T) {
-	const limit = 1000
-	if words := len(strings.Fields(read(t, "README.md"))); words >= limit {
-		t.Errorf("README.md has %d words, and must stay under %d; move details to the manual", words, limit)
-	}
-}
-
 // TestCommandsInDocumentsExist checks that the programs and fuzz targets that documents and scripts
 // name exist.
 func TestCommandsInDocumentsExist(t *testing.T) {

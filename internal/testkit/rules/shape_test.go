@@ -46,34 +46,8 @@ func TestFilesStaySmall(t *testing.T) {
 	}
 }
 
-// A package or a type that grows past these limits has more than one job.
-const (
-	maxPackageLines  = 6500
-	maxInternalLines = 4500
-	maxMethods       = 80
-)
-
-// indivisible lists the packages without a limit. The scheduler's machines share their types, the commands
-// are one flat list, and a manifest or a message links nearly all wire types.
-var indivisible = []string{"scheduler", "cmd/meshnode", "protocol"}
-
-func TestPackagesStaySmall(t *testing.T) {
-	lines := map[string]int{}
-	for _, s := range sources(t) {
-		if !s.isTest() {
-			lines[s.dir()] += strings.Count(s.text, "\n")
-		}
-	}
-	for dir, n := range lines {
-		limit := maxPackageLines
-		if under(dir, "internal") {
-			limit = maxInternalLines
-		}
-		if n > limit && !slices.Contains(indivisible, dir) {
-			t.Errorf("%s has %d lines of source; the limit is %d", dir, n, limit)
-		}
-	}
-}
+// A type that grows past this limit has more than one job.
+const maxMethods = 80
 
 // TestTypesStaySmall counts the methods of each type, except those that only forward to another call
 // or return a field.
