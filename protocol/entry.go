@@ -11,8 +11,6 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/crypto"
 	"github.com/libp2p/go-libp2p/core/peer"
-
-	"github.com/meshnode/meshnode/internal/base/sorting"
 )
 
 // Limits on entries. Entries are for small records, and larger content belongs in blocks.
@@ -161,7 +159,7 @@ func (e *Entry) After(seen *Entry) {
 	for id, at := range by {
 		e.Saw = append(e.Saw, Stamp{At: at, By: id})
 	}
-	sorting.By(e.Saw, func(a, b Stamp) int { return b.Compare(a) })
+	slices.SortFunc(e.Saw, func(a, b Stamp) int { return b.Compare(a) })
 	e.Saw = e.Saw[:min(len(e.Saw), MaxSaw)]
 }
 

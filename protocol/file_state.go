@@ -8,8 +8,6 @@ import (
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
-
-	"github.com/meshnode/meshnode/internal/base/sorting"
 )
 
 // MaxActors is the number of actors that a path remembers. Beyond it the oldest are forgotten, so
@@ -137,7 +135,7 @@ func (s FileState) Join(o FileState) FileState {
 			out.Versions = append(out.Versions, v)
 		}
 	}
-	sorting.By(out.Versions, func(a, b FileVersion) int { return b.Dot.Compare(a.Dot) })
+	slices.SortFunc(out.Versions, func(a, b FileVersion) int { return b.Dot.Compare(a.Dot) })
 	return out
 }
 
@@ -162,7 +160,7 @@ func (s FileState) With(v FileVersion) FileState {
 	out.observe(v.Dot)
 	if excess := len(out.Seen) - MaxActors; excess > 0 {
 		idle := slices.DeleteFunc(slices.Clone(out.Seen), func(d Dot) bool { return out.active(d.Actor) })
-		sorting.By(idle, Dot.Compare)
+		slices.SortFunc(idle, Dot.Compare)
 		oldest := idle[:min(excess, len(idle))]
 		out.Seen = slices.DeleteFunc(out.Seen, func(d Dot) bool { return slices.Contains(oldest, d) })
 	}

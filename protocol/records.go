@@ -5,8 +5,6 @@ import (
 	"cmp"
 	"slices"
 	"time"
-
-	"github.com/meshnode/meshnode/internal/base/sorting"
 )
 
 // MaxRecords bounds the concurrent records that a node stores for one name. Each side of a
@@ -33,7 +31,7 @@ type Records []Record
 // that exchange their records converge to the same result.
 func (rs Records) Merge(more ...Record) Records {
 	all := slices.Concat(rs, more)
-	sorting.By(all, func(a, b Record) int {
+	slices.SortFunc(all, func(a, b Record) int {
 		return cmp.Or(b.Entry.Stamp.Compare(a.Entry.Stamp), bytes.Compare(b.Signed.Body, a.Signed.Body))
 	})
 	all = slices.CompactFunc(all, sameRecord)

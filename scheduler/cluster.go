@@ -10,7 +10,6 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
-	"github.com/meshnode/meshnode/internal/base/sorting"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/scheduler/internal/lists"
 	"github.com/meshnode/meshnode/scheduler/internal/member"
@@ -50,7 +49,7 @@ type viewChange struct {
 func (cl *cluster) update(now time.Time, nodes []Node) viewChange {
 	known := cl.live
 	cl.live = slices.DeleteFunc(slices.Clone(nodes), func(n Node) bool { return n.Offline })
-	sorting.By(cl.live, func(a, b Node) int { return cmp.Compare(a.ID, b.ID) })
+	slices.SortFunc(cl.live, func(a, b Node) int { return cmp.Compare(a.ID, b.ID) })
 	change := viewChange{alive: make(map[peer.ID]bool, len(cl.live)), restarted: map[peer.ID]bool{}}
 	var storing []peer.ID
 	cl.portables = Portables{}

@@ -7,7 +7,6 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
-	"github.com/meshnode/meshnode/internal/base/sorting"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -117,7 +116,7 @@ func (e Ending) Version() protocol.Digest {
 		case protocol.Reopened, protocol.Assigned:
 			continue // an end that is in effect has the latest epoch itself
 		}
-		sameInAllReleases := sorting.Collect(slices.Values(e.plan.Ledger.facts.job[kind]), byRootAndTime)
+		sameInAllReleases := slices.SortedFunc(slices.Values(e.plan.Ledger.facts.job[kind]), byRootAndTime)
 		for _, f := range sameInAllReleases {
 			b = append(b, f.id[:]...)
 		}

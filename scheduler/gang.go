@@ -9,7 +9,6 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
-	"github.com/meshnode/meshnode/internal/base/sorting"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/scheduler/internal/member"
 	"github.com/meshnode/meshnode/scheduler/internal/timing"
@@ -239,7 +238,7 @@ func (g *gang) chooseReady(now time.Time, nodes []Node) []Node {
 		return 0
 	}
 	g.selector.sortByLoad(ready)
-	sorting.StableBy(ready, func(a, b Node) int {
+	slices.SortStableFunc(ready, func(a, b Node) int {
 		return cmp.Or(cmp.Compare(g.places.at[a.ID].Stops, g.places.at[b.ID].Stops), drawback(a)-drawback(b))
 	})
 	return ready[:g.ranks()]

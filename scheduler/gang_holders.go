@@ -8,7 +8,6 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
-	"github.com/meshnode/meshnode/internal/base/sorting"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/scheduler/internal/lists"
 )
@@ -44,11 +43,11 @@ func (ts *tickets) chooseHolders(now time.Time, n int) {
 		return cmp.Or(lists.TrueFirst(x.CanHold, y.CanHold), lists.TrueFirst(x.Ready, y.Ready), cmp.Compare(x.wait(now), y.wait(now)), cmp.Compare(a, b))
 	}
 	ts.holders = slices.DeleteFunc(ts.holders, func(id peer.ID) bool { return ts.at[id].Blocked })
-	sorting.By(usable, sooner)
+	slices.SortFunc(usable, sooner)
 	others := lists.Without(usable, ts.holders...)
 	missing := n - len(ts.holders)
 	ts.holders = append(ts.holders, others[:missing]...)
-	sorting.By(ts.holders, sooner)
+	slices.SortFunc(ts.holders, sooner)
 	mayMove, moved := now.Sub(ts.moved) >= minHold<<min(ts.moves, 24), false
 	for i, id := range lists.First(n, others[missing:]) {
 		better, worst := ts.at[id], ts.at[ts.holders[n-1-i]]

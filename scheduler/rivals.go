@@ -9,7 +9,6 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
-	"github.com/meshnode/meshnode/internal/base/sorting"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/scheduler/internal/lists"
 )
@@ -245,7 +244,7 @@ func (s *Steward) LiveRuns(now time.Time) (out []protocol.LiveRun) {
 			}
 		}
 	}
-	sorting.By(out, func(a, b protocol.LiveRun) int {
+	slices.SortFunc(out, func(a, b protocol.LiveRun) int {
 		return cmp.Or(a.Task.Compare(b.Task), cmp.Compare(a.Worker, b.Worker))
 	})
 	return lists.First(protocol.MaxRuns, out)

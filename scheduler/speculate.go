@@ -5,7 +5,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/meshnode/meshnode/internal/base/sorting"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -124,7 +123,7 @@ func (sp *speculator) stragglers(now time.Time) []protocol.Key {
 			out = append(out, k)
 		}
 	}
-	sorting.StableBy(out, func(a, b protocol.Key) int {
+	slices.SortStableFunc(out, func(a, b protocol.Key) int {
 		return sp.claims.primary.of[a].began.Compare(sp.claims.primary.of[b].began)
 	})
 	return slices.DeleteFunc(out, func(k protocol.Key) bool {

@@ -6,7 +6,6 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
-	"github.com/meshnode/meshnode/internal/base/sorting"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/scheduler/internal/lists"
 	"github.com/meshnode/meshnode/scheduler/internal/worker"
@@ -206,7 +205,7 @@ func (p *Plan) Runs() []protocol.TaskRun {
 			})
 		}
 	}
-	sorting.StableBy(out, func(a, b protocol.TaskRun) int { return a.Task.Compare(b.Task) })
+	slices.SortStableFunc(out, func(a, b protocol.TaskRun) int { return a.Task.Compare(b.Task) })
 	return out
 }
 
@@ -267,6 +266,6 @@ func (p *Plan) NewRuns(stage int, have []byte) []protocol.TaskRun {
 		f := p.Ledger.Failures(k)[0].Run
 		out = append(out, protocol.TaskRun{Task: k, Stage: name, Worker: ChosenFor(p.Job, p.Manifest, k).ID, Failed: f.Text, Log: f.Log, Tail: f.Tail})
 	}
-	sorting.By(out, func(a, b protocol.TaskRun) int { return a.Task.Compare(b.Task) })
+	slices.SortFunc(out, func(a, b protocol.TaskRun) int { return a.Task.Compare(b.Task) })
 	return out
 }

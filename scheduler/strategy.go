@@ -8,7 +8,6 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
-	"github.com/meshnode/meshnode/internal/base/sorting"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/scheduler/internal/lists"
 	"github.com/meshnode/meshnode/scheduler/internal/member"
@@ -66,7 +65,7 @@ func (sel *selector) candidates(now time.Time, k protocol.Key, capable []Node) [
 	case protocol.AtRandom:
 		sel.rng.Shuffle(len(open), func(i, j int) { open[i], open[j] = open[j], open[i] })
 	case protocol.ByResource:
-		sorting.StableBy(open, func(a, b Node) int {
+		slices.SortStableFunc(open, func(a, b Node) int {
 			return cmp.Compare(b.Has.Cores-sel.loadOf(&b), a.Has.Cores-sel.loadOf(&a))
 		})
 	case protocol.ByLocality:
@@ -87,7 +86,7 @@ func (sel *selector) stationaryFirst(nodes []Node) []Node {
 		return nodes
 	}
 	withRoom := slices.DeleteFunc(slices.Clone(nodes), func(n Node) bool { return sel.loadOf(&n) >= n.Slots })
-	sorting.StableBy(nodes, func(a, b Node) int {
+	slices.SortStableFunc(nodes, func(a, b Node) int {
 		return lists.TrueFirst(!sel.plan.prefersStationary(a, withRoom), !sel.plan.prefersStationary(b, withRoom))
 	})
 	return nodes

@@ -6,7 +6,6 @@ import (
 	"sort"
 	"time"
 
-	"github.com/meshnode/meshnode/internal/base/sorting"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/scheduler/internal/lists"
 )
@@ -68,7 +67,7 @@ func (p *Plan) endedRuns(before int) []pastRun {
 			out = append(out, pastRun{k.Index, true})
 		}
 	}
-	sorting.By(out, func(a, b pastRun) int { return cmp.Compare(a.index, b.index) })
+	slices.SortFunc(out, func(a, b pastRun) int { return cmp.Compare(a.index, b.index) })
 	return out
 }
 

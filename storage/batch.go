@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/meshnode/meshnode/internal/base/sorting"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -97,7 +96,7 @@ func (s *Store) writeSmall(ctx context.Context, blocks []Block) (again []Block, 
 	defer s.lockFor(blocks)()
 	batch := s.meta.newBatch()
 	defer batch.Close()
-	sorting.By(blocks, func(a, b Block) int { return cmp.Compare(a.CID, b.CID) })
+	slices.SortFunc(blocks, func(a, b Block) int { return cmp.Compare(a.CID, b.CID) })
 	blocks = slices.CompactFunc(blocks, func(a, b Block) bool { return a.CID == b.CID })
 	sizes, err := s.raw.smallSizes(blocks)
 	if err != nil {

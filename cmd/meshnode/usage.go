@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"slices"
 	"strings"
 	"time"
 
@@ -11,7 +12,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/meshnode/meshnode/api"
-	"github.com/meshnode/meshnode/internal/base/sorting"
 	"github.com/meshnode/meshnode/internal/cli/frontend/starttime"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/internal/server/localapi/route"
@@ -92,7 +92,7 @@ func usageRows(head string, all []api.UsageRow, labelOf func(api.UsageRow) strin
 	}
 
 	rows := [][]string{{head, "CPU HOURS", "GPU HOURS"}}
-	for _, label := range sorting.Collect(maps.Keys(sums), largestFirst) {
+	for _, label := range slices.SortedFunc(maps.Keys(sums), largestFirst) {
 		rows = append(rows, []string{label, hoursText(sums[label].CPUHours), hoursText(sums[label].GPUHours)})
 	}
 	return rows

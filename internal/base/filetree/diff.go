@@ -3,8 +3,7 @@ package filetree
 import (
 	"cmp"
 	"io/fs"
-
-	"github.com/meshnode/meshnode/internal/base/sorting"
+	"slices"
 )
 
 // Change turns one entry into another of the same name. Old is nil for a new name, and New for a removed one.
@@ -31,7 +30,7 @@ func Diff(from, to Listing) (changes []Change) {
 	for _, old := range rest {
 		changes = append(changes, Change{Old: old})
 	}
-	sorting.By(changes, func(a, b Change) int { return cmp.Compare(a.name(), b.name()) })
+	slices.SortFunc(changes, func(a, b Change) int { return cmp.Compare(a.name(), b.name()) })
 	return changes
 }
 

@@ -14,7 +14,6 @@ import (
 	"time"
 
 	"github.com/meshnode/meshnode/internal/base/disk"
-	"github.com/meshnode/meshnode/internal/base/sorting"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -95,7 +94,7 @@ func appendRecord(b []byte, key pathKey, r record) []byte {
 func (x *Index) encode(limit int) []byte {
 	keys := slices.Collect(maps.Keys(x.records))
 	if len(keys) > limit {
-		sorting.By(keys, func(a, b pathKey) int { return cmp.Compare(x.records[b].used, x.records[a].used) })
+		slices.SortFunc(keys, func(a, b pathKey) int { return cmp.Compare(x.records[b].used, x.records[a].used) })
 		keys = keys[:limit]
 	}
 
@@ -131,7 +130,7 @@ func TrimDir(dir string, files int, size int64) {
 			infos = append(infos, info)
 		}
 	}
-	sorting.By(infos, func(a, b fs.FileInfo) int { return b.ModTime().Compare(a.ModTime()) })
+	slices.SortFunc(infos, func(a, b fs.FileInfo) int { return b.ModTime().Compare(a.ModTime()) })
 
 	for i, info := range infos {
 		size -= info.Size()

@@ -17,7 +17,6 @@ import (
 
 	"github.com/meshnode/meshnode/examples/wordcount"
 	"github.com/meshnode/meshnode/internal/base/quantity"
-	"github.com/meshnode/meshnode/internal/base/sorting"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/node"
 )
@@ -113,7 +112,7 @@ func topWords(result []byte, n int) []wordCount {
 			all = append(all, wordCount{word, c})
 		}
 	}
-	sorting.StableBy(all, func(a, b wordCount) int { return b.count - a.count })
+	slices.SortStableFunc(all, func(a, b wordCount) int { return b.count - a.count })
 	return all[:min(n, len(all))]
 }
 

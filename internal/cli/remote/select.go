@@ -15,7 +15,6 @@ import (
 
 	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/base/location"
-	"github.com/meshnode/meshnode/internal/base/sorting"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
 )
 
@@ -198,7 +197,7 @@ func asTree(objects []Object) ([]Object, error) {
 			return nil, clierr.WithHint(fmt.Errorf("%q is both an object and a prefix", o.Name), narrowHint)
 		}
 	}
-	sorting.By(files, func(a, b Object) int { return strings.Compare(a.Name, b.Name) })
+	slices.SortFunc(files, func(a, b Object) int { return strings.Compare(a.Name, b.Name) })
 	return slices.CompactFunc(files, func(a, b Object) bool { return a.Name == b.Name }), nil
 }
 

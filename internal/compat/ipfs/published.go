@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/meshnode/meshnode/api"
-	"github.com/meshnode/meshnode/internal/base/sorting"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage"
 )
@@ -205,7 +204,7 @@ func (p *published) list() []Publication {
 	for _, d := range p.dags {
 		out = append(out, d.Publication)
 	}
-	sorting.By(out, func(a, b Publication) int { return strings.Compare(string(a.CID), string(b.CID)) })
+	slices.SortFunc(out, func(a, b Publication) int { return strings.Compare(string(a.CID), string(b.CID)) })
 	return out
 }
 

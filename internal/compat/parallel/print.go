@@ -11,7 +11,6 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/meshnode/meshnode/internal/base/sorting"
 	"github.com/meshnode/meshnode/internal/core/task/shellcmd"
 )
 
@@ -53,7 +52,7 @@ func resultDir(j *Job, names []string) string {
 		}
 	}
 	if len(names) > 0 {
-		sorting.StableBy(pairs, func(a, b [2]string) int { return strings.Compare(a[0], b[0]) })
+		slices.SortStableFunc(pairs, func(a, b [2]string) int { return strings.Compare(a[0], b[0]) })
 	}
 	var parts []string
 	for _, p := range pairs {

@@ -12,7 +12,6 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/quantity"
-	"github.com/meshnode/meshnode/internal/base/sorting"
 	"github.com/meshnode/meshnode/internal/cli/frontend/script"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -169,7 +168,7 @@ func offers(want Node, nodes []Node) (covered []Node) {
 	for _, n := range nodes {
 		covered = append(covered, Node{Slots: min(n.Slots, want.Slots), GPUs: min(n.GPUs, want.GPUs), Memory: min(n.Memory, want.Memory)})
 	}
-	sorting.By(covered, func(a, b Node) int {
+	slices.SortFunc(covered, func(a, b Node) int {
 		return cmp.Or(cmp.Compare(b.GPUs, a.GPUs), cmp.Compare(b.Memory, a.Memory), cmp.Compare(b.Slots, a.Slots))
 	})
 	return covered

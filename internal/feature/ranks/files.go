@@ -13,7 +13,6 @@ import (
 	"strings"
 
 	"github.com/meshnode/meshnode/internal/base/merge"
-	"github.com/meshnode/meshnode/internal/base/sorting"
 	"github.com/meshnode/meshnode/internal/core/task/shellcmd"
 )
 
@@ -220,9 +219,9 @@ func (m *mergedFiles) setAside(v *version) {
 // write adds the files to a report, with directories before their entries, and then the removals in reverse.
 func (m *mergedFiles) write(w *shellcmd.ReportWriter) error {
 	byName := func(a, b *version) int { return cmp.Compare(a.Name, b.Name) }
-	removals := sorting.Collect(maps.Values(m.removals), byName)
+	removals := slices.SortedFunc(maps.Values(m.removals), byName)
 	slices.Reverse(removals)
-	for _, v := range append(sorting.Collect(maps.Values(m.files), byName), removals...) {
+	for _, v := range append(slices.SortedFunc(maps.Values(m.files), byName), removals...) {
 		if err := w.File(v.File, v.from.content.section(v.offset, v.Size)); err != nil {
 			return err
 		}

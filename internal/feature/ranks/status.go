@@ -12,7 +12,6 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/fanout"
-	"github.com/meshnode/meshnode/internal/base/sorting"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -118,7 +117,7 @@ func (s *Service) Attempts(ctx context.Context, job protocol.CID, leaders []peer
 	}
 	maps.DeleteFunc(others, func(id peer.ID, _ bool) bool { return slices.Contains(leaders, id) })
 	maps.Copy(answers, s.ask(ctx, job, slices.Collect(maps.Keys(others))))
-	sorting.By(firsts, func(a, b described) int {
+	slices.SortFunc(firsts, func(a, b described) int {
 		return cmp.Or(cmp.Compare(a.Task.Index, b.Task.Index), cmp.Compare(a.Attempt, b.Attempt))
 	})
 	for _, first := range firsts {

@@ -13,7 +13,6 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/meshnode/meshnode/internal/base/sorting"
 	"github.com/meshnode/meshnode/internal/feature/sandbox/overlay"
 	"github.com/meshnode/meshnode/internal/feature/sandbox/pathset"
 	"github.com/meshnode/meshnode/internal/feature/sandbox/rootfs"
@@ -180,7 +179,7 @@ func (h *Helper) mountsOf(b *Box) ([]rootfs.Mount, error) {
 		mounts = append(mounts, rootfs.Mount{Source: h.terminals, Target: terminalsPath, Flags: unix.MOUNT_ATTR_RDONLY})
 	}
 	mounts = append(mounts, h.users...)
-	sorting.StableBy(mounts, rootfs.ByTarget)
+	slices.SortStableFunc(mounts, rootfs.ByTarget)
 
 	// Files cannot be renamed across mounts, so the command's directories are in one. This process and the node
 	// use their paths, so the command must not replace them with links. The kernel refuses that for a directory

@@ -16,7 +16,6 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/meshnode/meshnode/internal/base/sorting"
 	"github.com/meshnode/meshnode/internal/feature/sandbox/overlay"
 	"github.com/meshnode/meshnode/internal/feature/sandbox/rootfs"
 )
@@ -180,7 +179,7 @@ func mountRoot(g *rootfs.Grafter) error {
 	if root := g.Layout.Root; root != nil {
 		g.Own = []string{"/"}
 		layer := &overlay.Layer{Dir: filepath.Join(g.Layout.Staging, "layer")}
-		mounts := sorting.Collect(slices.Values(root.Mounts(false)), rootfs.ByTarget)
+		mounts := slices.SortedFunc(slices.Values(root.Mounts(false)), rootfs.ByTarget)
 		_, err := root.NewView(g.Root, g.Layout.Staging, layer, mounts, true)
 		return err
 	}

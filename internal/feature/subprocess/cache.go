@@ -6,8 +6,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-
-	"github.com/meshnode/meshnode/internal/base/sorting"
+	"slices"
 )
 
 // maxCached is the number of compiled modules that are kept on disk. A Go program takes 5 to 10 MB.
@@ -57,7 +56,7 @@ func trimCache(cache string) {
 		}
 		return nil
 	})
-	sorting.By(all, func(a, b entry) int { return cmp.Compare(b.at, a.at) })
+	slices.SortFunc(all, func(a, b entry) int { return cmp.Compare(b.at, a.at) })
 	for _, e := range all[min(len(all), maxCached):] {
 		_ = os.Remove(e.path)
 	}

@@ -8,7 +8,6 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/api"
-	"github.com/meshnode/meshnode/internal/base/sorting"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -54,7 +53,7 @@ func sortedMoves(all map[edge]int) []Move {
 	for w, tasks := range all {
 		out = append(out, Move{w.from, w.to, tasks})
 	}
-	sorting.By(out, func(a, b Move) int {
+	slices.SortFunc(out, func(a, b Move) int {
 		return cmp.Or(b.Tasks-a.Tasks, cmp.Compare(a.From, b.From), cmp.Compare(a.To, b.To))
 	})
 	return out[:min(len(out), maxMoves)]

@@ -7,7 +7,6 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/api"
-	"github.com/meshnode/meshnode/internal/base/sorting"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -99,7 +98,7 @@ func (r *runs) update(e api.Explanation) {
 		}
 		r.active = append(r.active, Run{Task: at.task, Node: at.node, From: from, How: howRuns})
 	}
-	sorting.By(r.active, func(a, b Run) int { return int(a.From - b.From) })
+	slices.SortFunc(r.active, func(a, b Run) int { return int(a.From - b.From) })
 }
 
 // event applies one event to one task.

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/meshnode/meshnode/internal/base/sorting"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -84,11 +83,11 @@ func (p *Pool) findShares(r Request) ([]share, bool) {
 	if len(free) < n {
 		return nil, false
 	}
-	sorting.StableBy(free, func(a, b share) int {
+	slices.SortStableFunc(free, func(a, b share) int {
 		return cmp.Or(p.compareUse(b, a), cmp.Compare(p.has.GPUs[a.device].Memory, p.has.GPUs[b.device].Memory))
 	})
 	free = free[:n]
-	sorting.By(free, func(a, b share) int { return cmp.Compare(a.device, b.device) })
+	slices.SortFunc(free, func(a, b share) int { return cmp.Compare(a.device, b.device) })
 	return free, true
 }
 
@@ -100,7 +99,7 @@ func (p *Pool) lacksShare(s share) bool {
 // closeDevices marks the least used devices that suit r as full.
 func (p *Pool) closeDevices(r Request) {
 	shares := p.suitable(r)
-	sorting.StableBy(shares, p.compareUse)
+	slices.SortStableFunc(shares, p.compareUse)
 	for _, s := range shares[:min(len(shares), r.GPUs())] {
 		p.used.GPUs[s.device] = protocol.GPUUsage{Milli: protocol.WholeGPU, Memory: p.has.GPUs[s.device].Memory}
 	}

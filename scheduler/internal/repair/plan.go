@@ -8,7 +8,6 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
-	"github.com/meshnode/meshnode/internal/base/sorting"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/scheduler/internal/lists"
 	"github.com/meshnode/meshnode/scheduler/internal/rendezvous"
@@ -316,7 +315,7 @@ func (r *Repair) placements(s Survey, target func(item *Item, holders []peer.ID)
 		}
 		out[at].Roots = append(out[at].Roots, item.Root)
 	}
-	sorting.StableBy(out, func(a, b RepairPlacement) int { return cmp.Compare(a.Have, b.Have) })
+	slices.SortStableFunc(out, func(a, b RepairPlacement) int { return cmp.Compare(a.Have, b.Have) })
 	return out
 }
 

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/meshnode/meshnode/internal/base/sorting"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -48,7 +47,7 @@ func (w *Worker) Claims(now time.Time) []protocol.Claim {
 	for _, c := range byJob {
 		out = append(out, *c)
 	}
-	sorting.By(out, func(a, b protocol.Claim) int { return cmp.Compare(a.Job, b.Job) })
+	slices.SortFunc(out, func(a, b protocol.Claim) int { return cmp.Compare(a.Job, b.Job) })
 	return out
 }
 

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/meshnode/meshnode/internal/base/sorting"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/scheduler/internal/alloc"
 )
@@ -79,7 +78,7 @@ func (f *forecast) acceptPromised(preemptible bool) {
 		}
 	}
 	byNumber := func(a, b reservation) int { return cmp.Or(cmp.Compare(a.id, b.id), cmp.Compare(a.by, b.by)) }
-	for _, id := range sorting.Collect(maps.Keys(w.reserved), byNumber) {
+	for _, id := range slices.SortedFunc(maps.Keys(w.reserved), byNumber) {
 		if w.reserved[id].givesWay != preemptible {
 			continue
 		}
@@ -211,7 +210,7 @@ func (f *forecast) tenants() []tenant {
 		out = append(out, tenant{grant: w.leases[id].grant, ends: f.now})
 	}
 	out = append(out, tenant{demand: demand{cores: w.calls.usedByProcesses()}, ends: f.now})
-	sorting.StableBy(out, func(a, b tenant) int { return b.ends.Compare(a.ends) })
+	slices.SortStableFunc(out, func(a, b tenant) int { return b.ends.Compare(a.ends) })
 	return out
 }
 

@@ -4,11 +4,11 @@ import (
 	"cmp"
 	"maps"
 	"math"
+	"slices"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
-	"github.com/meshnode/meshnode/internal/base/sorting"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/scheduler/internal/alloc"
 )
@@ -134,7 +134,7 @@ func (l *waitlist) rankShares(now time.Time, holdings map[owner]*holding, slots 
 	}
 
 	byUse := func(a, b *share) int { return cmp.Or(cmp.Compare(a.taken, b.taken), cmp.Compare(a.used, b.used)) }
-	all := sorting.Collect(maps.Values(l.shares), byUse)
+	all := slices.SortedFunc(maps.Values(l.shares), byUse)
 	for i, s := range all {
 		rank := i
 		if i > 0 && byUse(all[i-1], s) == 0 {

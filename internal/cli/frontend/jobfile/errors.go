@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/meshnode/meshnode/internal/base/sorting"
 	"github.com/meshnode/meshnode/internal/base/spelling"
 )
 
@@ -42,7 +41,7 @@ func (m *Mistakes) Error() string {
 }
 
 func (m *Mistakes) sort() {
-	sorting.StableBy(m.All, func(a, b Mistake) int {
+	slices.SortStableFunc(m.All, func(a, b Mistake) int {
 		return cmp.Or(a.Line-b.Line, a.Column-b.Column)
 	})
 	m.All = slices.Compact(m.All)

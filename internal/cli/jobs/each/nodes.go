@@ -12,7 +12,6 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/lifetime"
-	"github.com/meshnode/meshnode/internal/base/sorting"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/frontend/native"
 	"github.com/meshnode/meshnode/internal/cli/frontend/pipeline"
@@ -121,7 +120,7 @@ func newSelection(peers []api.Peer, names, labels []string) (*selection, error) 
 	if len(s.nodes) == 0 {
 		return nil, clierr.WithHint(fmt.Errorf("no selected node has the labels %q", labels), "see the nodes with: meshnode peer ls")
 	}
-	sorting.By(s.nodes, func(a, b api.Peer) int { return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.ID, b.ID)) })
+	slices.SortFunc(s.nodes, func(a, b api.Peer) int { return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.ID, b.ID)) })
 	s.nodes = slices.CompactFunc(s.nodes, func(a, b api.Peer) bool { return a.ID == b.ID })
 	return s, nil
 }

@@ -10,7 +10,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/meshnode/meshnode/internal/base/sorting"
 	"github.com/meshnode/meshnode/internal/cli/jobs/enter"
 	"github.com/meshnode/meshnode/internal/core/task/shellcmd"
 	"github.com/meshnode/meshnode/internal/feature/ranks/rankenv"
@@ -67,7 +66,7 @@ func newMove(from, to variables) *move {
 	}
 	taskDir := func(v variables) string { return path.Dir(path.Dir(v[shellcmd.CheckpointVar])) }
 	add(taskDir(from), taskDir(to))
-	sorting.StableBy(m.dirs, func(a, b replacement) int { return cmp.Compare(len(b.from), len(a.from)) })
+	slices.SortStableFunc(m.dirs, func(a, b replacement) int { return cmp.Compare(len(b.from), len(a.from)) })
 	return m
 }
 

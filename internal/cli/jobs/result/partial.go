@@ -8,9 +8,9 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"github.com/meshnode/meshnode/api"
-	"github.com/meshnode/meshnode/internal/base/sorting"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/internal/server/localapi"
 	"github.com/meshnode/meshnode/protocol"
@@ -27,7 +27,7 @@ func finishedTasks(ctx context.Context, c *localapi.Client, st api.JobStatus) ([
 		}
 		return nil
 	})
-	sorting.By(done, func(a, b api.TaskDone) int { return cmp.Compare(a.Index, b.Index) })
+	slices.SortFunc(done, func(a, b api.TaskDone) int { return cmp.Compare(a.Index, b.Index) })
 	return done, err
 }
 

@@ -12,7 +12,6 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/quantity"
-	"github.com/meshnode/meshnode/internal/base/sorting"
 	"github.com/meshnode/meshnode/internal/cli/ui/explain"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/internal/core/task/ops"
@@ -38,7 +37,7 @@ func printReads(ctx context.Context, c *localapi.Client, job protocol.CID, w io.
 	if err != nil || len(readers) == 0 {
 		return
 	}
-	sorting.StableBy(readers, func(a, b api.WorkerShare) int { return cmp.Compare(b.Read, a.Read) })
+	slices.SortStableFunc(readers, func(a, b api.WorkerShare) int { return cmp.Compare(b.Read, a.Read) })
 	names := render.FetchNames(ctx, c)
 	var parts []string
 	for _, r := range readers[:min(len(readers), maxReaders)] {

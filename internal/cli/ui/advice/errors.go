@@ -20,7 +20,6 @@ import (
 	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/base/quantity"
 	"github.com/meshnode/meshnode/internal/base/shellword"
-	"github.com/meshnode/meshnode/internal/base/sorting"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/node/config"
 	"github.com/meshnode/meshnode/internal/cli/ui/notice"
@@ -184,7 +183,7 @@ func nodesWithRoom(home config.Home) string {
 		return ""
 	}
 	peers = slices.DeleteFunc(peers, func(p api.Peer) bool { return p.Self || p.State != api.Alive || p.FreeDisk < minSuggestedRoom })
-	sorting.StableBy(peers, func(p, q api.Peer) int { return cmp.Compare(q.FreeDisk, p.FreeDisk) })
+	slices.SortStableFunc(peers, func(p, q api.Peer) int { return cmp.Compare(q.FreeDisk, p.FreeDisk) })
 	var names []string
 	for _, p := range peers[:min(len(peers), 3)] {
 		names = append(names, fmt.Sprintf("%s (%s)", render.Escape(p.Name), quantity.FormatBytes(p.FreeDisk)))

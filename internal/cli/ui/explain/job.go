@@ -10,7 +10,6 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/quantity"
-	"github.com/meshnode/meshnode/internal/base/sorting"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -210,7 +209,7 @@ func (t *writer) anomalies() {
 	began, what := t.origin()
 	t.paragraph("notable events, timed from %s, %s:", render.Time(&began), what)
 	t.dropped()
-	sorting.StableBy(telling, func(a, b api.StoryEvent) int { return a.At.Compare(b.At) })
+	slices.SortStableFunc(telling, func(a, b api.StoryEvent) int { return a.At.Compare(b.At) })
 	var rows [][]string
 	for _, e := range telling {
 		rows = append(rows, []string{since(began, e.At), render.OrDash(quantity.JoinUpTo(e.Tasks, " ", maxNamed)), t.event(e)})

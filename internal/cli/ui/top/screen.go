@@ -11,7 +11,6 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/quantity"
-	"github.com/meshnode/meshnode/internal/base/sorting"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/internal/core/job/overview"
 )
@@ -225,7 +224,7 @@ func (m *model) nodes() []api.Peer {
 	out := slices.DeleteFunc(slices.Clone(m.shown.Nodes), func(p api.Peer) bool {
 		return !matches(m.filter, p.Name, p.ID.String(), string(p.State), strings.Join(p.Labels, " "))
 	})
-	sorting.StableBy(out, func(p, q api.Peer) int {
+	slices.SortStableFunc(out, func(p, q api.Peer) int {
 		if render.Offline(p) != render.Offline(q) { // online nodes come first
 			if render.Offline(p) {
 				return 1

@@ -10,7 +10,6 @@ import (
 	"strings"
 
 	"github.com/meshnode/meshnode/internal/base/quantity"
-	"github.com/meshnode/meshnode/internal/base/sorting"
 	"github.com/meshnode/meshnode/internal/cli/frontend/gitignore"
 	"github.com/meshnode/meshnode/internal/cli/frontend/project"
 	"github.com/meshnode/meshnode/internal/core/task/shellcmd"
@@ -94,7 +93,7 @@ func (b *Bundle) LeftOut() (left protocol.LeftOut) {
 	}
 
 	for _, kind := range slices.Sorted(maps.Keys(groups)) {
-		sorting.By(groups[kind], outerFirst)
+		slices.SortFunc(groups[kind], outerFirst)
 		left = left.With(kind, groups[kind])
 	}
 	return left

@@ -3,11 +3,11 @@ package content
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/meshnode/meshnode/api"
-	"github.com/meshnode/meshnode/internal/base/sorting"
 	"github.com/meshnode/meshnode/internal/core/data/pins"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage"
@@ -114,6 +114,6 @@ func (s *Service) withLegacy(list []api.Pin, root protocol.CID) ([]api.Pin, erro
 			list = append(list, api.Pin{CID: c, Copies: 1, By: s.cluster.ID(), Left: true, Made: strings.HasPrefix(l.Name, legacyResultPrefix)})
 		}
 	}
-	sorting.StableBy(list, func(a, b api.Pin) int { return strings.Compare(a.CID.String(), b.CID.String()) })
+	slices.SortStableFunc(list, func(a, b api.Pin) int { return strings.Compare(a.CID.String(), b.CID.String()) })
 	return list, nil
 }

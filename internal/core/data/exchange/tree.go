@@ -12,7 +12,6 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/internal/base/lifetime"
-	"github.com/meshnode/meshnode/internal/base/sorting"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage"
 )
@@ -95,7 +94,7 @@ func (t *trees) enter(keys []protocol.CID, p peer.ID, now time.Time) (joined *tr
 		}
 		return here, nil
 	}
-	sorting.StableBy(here.children, func(a, b child) int { return a.listedAt - b.listedAt })
+	slices.SortStableFunc(here.children, func(a, b child) int { return a.listedAt - b.listedAt })
 	for i := range min(len(here.children), maxHints) {
 		others = append(others, here.children[i].id)
 	}

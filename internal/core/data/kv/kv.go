@@ -6,12 +6,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/lifetime"
-	"github.com/meshnode/meshnode/internal/base/sorting"
 	"github.com/meshnode/meshnode/internal/core/data/entries"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -137,7 +137,7 @@ func (s *Store) List(ctx context.Context, prefix string) ([]api.Value, error) {
 			out = append(out, valueOf(e))
 		}
 	}
-	sorting.By(out, func(a, b api.Value) int { return strings.Compare(a.Key, b.Key) })
+	slices.SortFunc(out, func(a, b api.Value) int { return strings.Compare(a.Key, b.Key) })
 	return out, nil
 }
 

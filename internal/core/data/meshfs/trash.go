@@ -12,7 +12,6 @@ import (
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/fanout"
 	"github.com/meshnode/meshnode/internal/base/lifetime"
-	"github.com/meshnode/meshnode/internal/base/sorting"
 	"github.com/meshnode/meshnode/internal/core/data/meshfs/namespace"
 	"github.com/meshnode/meshnode/internal/core/data/trash"
 	"github.com/meshnode/meshnode/protocol"
@@ -94,7 +93,7 @@ func (t *Tree) listTrash(ctx context.Context, pattern string) (all []*trash.Remo
 	for _, removals := range byPath {
 		all = append(all, removals...)
 	}
-	sorting.By(all, func(a, b *trash.Removal) int { return cmp.Or(b.At.Compare(a.At), strings.Compare(a.Path, b.Path)) })
+	slices.SortFunc(all, func(a, b *trash.Removal) int { return cmp.Or(b.At.Compare(a.At), strings.Compare(a.Path, b.Path)) })
 	return all, err
 }
 

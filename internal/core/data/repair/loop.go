@@ -20,7 +20,6 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/internal/base/lifetime"
-	"github.com/meshnode/meshnode/internal/base/sorting"
 	"github.com/meshnode/meshnode/internal/core/data/replica"
 	"github.com/meshnode/meshnode/internal/core/net/cluster"
 	"github.com/meshnode/meshnode/internal/core/net/mesh/view"
@@ -268,7 +267,7 @@ func (l *Loop) round(ctx context.Context, keys []string) {
 			}
 		}
 	})
-	sorting.StableBy(placements, func(a, b scheduler.RepairPlacement) int { return cmp.Compare(a.Have, b.Have) })
+	slices.SortStableFunc(placements, func(a, b scheduler.RepairPlacement) int { return cmp.Compare(a.Have, b.Have) })
 	for _, p := range placements {
 		l.place(ctx, p)
 	}

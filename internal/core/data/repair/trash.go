@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/meshnode/meshnode/internal/base/lifetime"
-	"github.com/meshnode/meshnode/internal/base/sorting"
 	"github.com/meshnode/meshnode/internal/core/data/replica"
 	"github.com/meshnode/meshnode/internal/core/data/trash"
 	"github.com/meshnode/meshnode/protocol"
@@ -75,7 +74,7 @@ func (c *Collector) heldTrash(ctx context.Context) (items []trash.Item, err erro
 		}
 		items = append(items, item)
 	}
-	sorting.By(items, func(a, b trash.Item) int { return a.Removed.Compare(b.Removed) })
+	slices.SortFunc(items, func(a, b trash.Item) int { return a.Removed.Compare(b.Removed) })
 	return items, ctx.Err()
 }
 

@@ -12,7 +12,6 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/fanout"
-	"github.com/meshnode/meshnode/internal/base/sorting"
 	"github.com/meshnode/meshnode/internal/core/data/lease"
 	"github.com/meshnode/meshnode/internal/core/data/replica"
 	"github.com/meshnode/meshnode/internal/core/net/rpc"
@@ -116,7 +115,7 @@ func (c *Collector) localUsage(ctx context.Context) (api.StoreUsage, error) {
 			u.LargestJobs = append(u.LargestJobs, api.JobBytes{Job: id, Bytes: size})
 		}
 	}
-	sorting.StableBy(u.LargestJobs, func(a, b api.JobBytes) int { return cmp.Compare(b.Bytes, a.Bytes) })
+	slices.SortStableFunc(u.LargestJobs, func(a, b api.JobBytes) int { return cmp.Compare(b.Bytes, a.Bytes) })
 	u.LargestJobs = u.LargestJobs[:min(len(u.LargestJobs), api.MaxLargestJobs)]
 	return u, nil
 }

@@ -7,7 +7,6 @@ import (
 	"slices"
 	"sort"
 
-	"github.com/meshnode/meshnode/internal/base/sorting"
 	"github.com/meshnode/meshnode/internal/core/data/dag"
 	"github.com/meshnode/meshnode/internal/core/data/unixfs"
 	"github.com/meshnode/meshnode/protocol"
@@ -61,7 +60,7 @@ func (pl *planner) followPlacement(ctx context.Context, files []inputFile, locat
 				layouts[root] = layout
 			}
 			byOffset := func(a, b unixfs.Start) int { return cmp.Compare(a.Offset, b.Offset) }
-			f.starts = sorting.CollectStable(slices.Values(layouts[root].Starts[f.File]), byOffset)
+			f.starts = slices.SortedStableFunc(slices.Values(layouts[root].Starts[f.File]), byOffset)
 			f.starts = slices.CompactFunc(f.starts, func(a, b unixfs.Start) bool { return a.Offset == b.Offset }) // a file may repeat
 		}
 		hasOwnHolders := (f.source.Scattered || f.source.Spread) && f.File == f.source.Root

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/meshnode/meshnode/api"
-	"github.com/meshnode/meshnode/internal/base/sorting"
 )
 
 // maxPause is the longest pause within the removal of a directory whose entries are removed one by one.
@@ -38,7 +37,7 @@ func (r *Removal) IsOverwrite() bool { return r.Items[0].Replaced }
 // empty directory. That directory takes in the series of removals from it that has led up to its own.
 func Group(items []Item) []*Removal {
 	all := groupRecursive(items)
-	sorting.By(all, func(a, b *Removal) int { return cmp.Or(b.At.Compare(a.At), strings.Compare(a.Path, b.Path)) })
+	slices.SortFunc(all, func(a, b *Removal) int { return cmp.Or(b.At.Compare(a.At), strings.Compare(a.Path, b.Path)) })
 	all = joinInterrupted(all)
 
 	x := index{byParent: map[string][]*Removal{}, byPath: map[string][]*Removal{}}

@@ -14,7 +14,6 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/cause"
-	"github.com/meshnode/meshnode/internal/base/sorting"
 	"github.com/meshnode/meshnode/internal/core/data/replica"
 	"github.com/meshnode/meshnode/internal/core/data/unixfs"
 	"github.com/meshnode/meshnode/internal/core/task"
@@ -79,7 +78,7 @@ func (s *Service) stoppedRuns(ctx context.Context, j *job) []protocol.TaskRun {
 		return nil
 	}
 	runs := s.Jobs.StoppedRuns(ctx, j.state)
-	sorting.By(runs, func(a, b protocol.TaskRun) int { return cmp.Compare(a.Took, b.Took) })
+	slices.SortFunc(runs, func(a, b protocol.TaskRun) int { return cmp.Compare(a.Took, b.Took) })
 	return runs
 }
 

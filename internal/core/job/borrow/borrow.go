@@ -13,7 +13,6 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/internal/base/fanout"
-	"github.com/meshnode/meshnode/internal/base/sorting"
 	"github.com/meshnode/meshnode/internal/core/net/cluster"
 	"github.com/meshnode/meshnode/internal/core/net/mesh/region"
 	"github.com/meshnode/meshnode/internal/core/net/rpc"
@@ -33,7 +32,7 @@ func Workers(ctx context.Context, c *cluster.Cluster, q protocol.Lend) (workers 
 			regions = append(regions, r)
 		}
 	}
-	sorting.StableBy(regions, func(a, b region.Info) int { return cmp.Compare(b.Free, a.Free) })
+	slices.SortStableFunc(regions, func(a, b region.Info) int { return cmp.Compare(b.Free, a.Free) })
 	for len(regions) > 0 && q.Slots > 0 && len(workers) < maxAtOnce {
 		var shares []int // the slots that each of the next regions is asked for
 		for left := q.Slots; left > 0 && len(shares) < len(regions); left -= regions[len(shares)-1].Free {

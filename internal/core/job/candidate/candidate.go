@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"github.com/meshnode/meshnode/api"
-	"github.com/meshnode/meshnode/internal/base/sorting"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/scheduler"
 )
@@ -104,7 +103,7 @@ func Lendable(nodes []scheduler.Node, q *protocol.Lend) []protocol.Lent {
 			out = append(out, protocol.Lent{Peer: n.ID, Boot: n.Boot, Slots: n.Slots, Load: n.Load, Has: n.Has.Fitted()})
 		}
 	}
-	sorting.By(out, func(a, b protocol.Lent) int {
+	slices.SortFunc(out, func(a, b protocol.Lent) int {
 		return cmp.Or(cmp.Compare(b.Slots-b.Load, a.Slots-a.Load), cmp.Compare(a.Peer, b.Peer))
 	})
 	slots := q.Slots

@@ -7,7 +7,6 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/meshnode/meshnode/internal/base/sorting"
 	"github.com/meshnode/meshnode/internal/core/data/replica"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage"
@@ -130,7 +129,7 @@ type history []record
 
 // newHistory sorts records that may repeat.
 func newHistory(records ...record) history {
-	return slices.Compact(sorting.Collect(slices.Values(records), func(a, b record) int { return b.compare(a) }))
+	return slices.Compact(slices.SortedFunc(slices.Values(records), func(a, b record) int { return b.compare(a) }))
 }
 
 // with returns what a node keeps of h and r: the newest record of each run, for up to maxRuns runs.

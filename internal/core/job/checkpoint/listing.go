@@ -13,7 +13,6 @@ import (
 	"syscall"
 
 	"github.com/meshnode/meshnode/internal/base/filetree"
-	"github.com/meshnode/meshnode/internal/base/sorting"
 	"github.com/meshnode/meshnode/internal/core/data/fileset"
 	"github.com/meshnode/meshnode/internal/core/task/shellcmd"
 	"github.com/meshnode/meshnode/internal/core/task/workspace"
@@ -82,7 +81,7 @@ func (l listing) sameState(o listing) bool {
 }
 
 func (l listing) sort() {
-	sorting.By(l, func(a, b entry) int { return cmp.Compare(a.Name, b.Name) })
+	slices.SortFunc(l, func(a, b entry) int { return cmp.Compare(a.Name, b.Name) })
 }
 
 func (l listing) size() (n int64) {

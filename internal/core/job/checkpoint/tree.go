@@ -8,7 +8,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/meshnode/meshnode/internal/base/sorting"
 	"github.com/meshnode/meshnode/internal/core/data/dag"
 	"github.com/meshnode/meshnode/internal/core/data/fileset"
 	"github.com/meshnode/meshnode/internal/core/task/shellcmd"
@@ -19,7 +18,7 @@ type tree map[string]fileset.Entry
 
 // sorted returns the entries, with each directory before its own.
 func (t tree) sorted() []fileset.Entry {
-	return sorting.Collect(maps.Values(t), func(a, b fileset.Entry) int { return cmp.Compare(a.Name, b.Name) })
+	return slices.SortedFunc(maps.Values(t), func(a, b fileset.Entry) int { return cmp.Compare(a.Name, b.Name) })
 }
 
 func (t tree) extract(ctx context.Context, get dag.Getter, create shellcmd.CreateFunc) error {

@@ -13,7 +13,6 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/fanout"
-	"github.com/meshnode/meshnode/internal/base/sorting"
 	"github.com/meshnode/meshnode/internal/core/job/ledger"
 	"github.com/meshnode/meshnode/internal/core/job/timing"
 	"github.com/meshnode/meshnode/internal/core/net/rpc"
@@ -198,7 +197,7 @@ func shares(m *protocol.Manifest, runs []protocol.TaskRun) ([]api.StageShare, []
 		byWorker[r.Worker] = w
 	}
 	workers := slices.AppendSeq([]api.WorkerShare{}, maps.Values(byWorker))
-	sorting.By(workers, func(a, b api.WorkerShare) int {
+	slices.SortFunc(workers, func(a, b api.WorkerShare) int {
 		return cmp.Or(cmp.Compare(b.Runs, a.Runs), cmp.Compare(a.Peer, b.Peer))
 	})
 	return stages, workers

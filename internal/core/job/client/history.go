@@ -6,7 +6,6 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/api"
-	"github.com/meshnode/meshnode/internal/base/sorting"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -35,7 +34,7 @@ func mergeHistories(all []history) (events []api.StoryEvent, dropped int) {
 			}
 		}
 	}
-	sorting.StableBy(events, func(a, b api.StoryEvent) int { return a.At.Compare(b.At) })
+	slices.SortStableFunc(events, func(a, b api.StoryEvent) int { return a.At.Compare(b.At) })
 	m := merger{last: map[string]int{}, running: map[string]bool{}}
 	for _, e := range events {
 		m.add(e)

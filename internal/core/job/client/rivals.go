@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"github.com/meshnode/meshnode/api"
-	"github.com/meshnode/meshnode/internal/base/sorting"
 	"github.com/meshnode/meshnode/internal/core/job/ledger"
 	"github.com/meshnode/meshnode/internal/core/net/cluster"
 	"github.com/meshnode/meshnode/internal/core/net/rpc"
@@ -166,6 +165,6 @@ func withSuccesses(runs []protocol.TaskRun, others [][]protocol.TaskRun) []proto
 			delete(failures, r.Task)
 		}
 	}
-	sorting.StableBy(out, func(a, b protocol.TaskRun) int { return a.Task.Compare(b.Task) })
+	slices.SortStableFunc(out, func(a, b protocol.TaskRun) int { return a.Task.Compare(b.Task) })
 	return out
 }

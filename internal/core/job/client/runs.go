@@ -14,7 +14,6 @@ import (
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/fanout"
 	"github.com/meshnode/meshnode/internal/base/lifetime"
-	"github.com/meshnode/meshnode/internal/base/sorting"
 	"github.com/meshnode/meshnode/internal/core/net/rpc"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage"
@@ -139,7 +138,7 @@ func withResultsLast(runs []protocol.TaskRun) []protocol.TaskRun {
 		}
 		return 0
 	}
-	sorting.StableBy(runs, func(a, b protocol.TaskRun) int { return cmp.Or(a.Task.Compare(b.Task), rank(a)-rank(b)) })
+	slices.SortStableFunc(runs, func(a, b protocol.TaskRun) int { return cmp.Or(a.Task.Compare(b.Task), rank(a)-rank(b)) })
 	return runs
 }
 
@@ -204,6 +203,6 @@ func sumCounters(runs []protocol.TaskRun) []api.Counter {
 		c.Value = sum
 		out = append(out, c)
 	}
-	sorting.By(out, func(a, b api.Counter) int { return cmp.Or(cmp.Compare(a.Group, b.Group), cmp.Compare(a.Name, b.Name)) })
+	slices.SortFunc(out, func(a, b api.Counter) int { return cmp.Or(cmp.Compare(a.Group, b.Group), cmp.Compare(a.Name, b.Name)) })
 	return out
 }

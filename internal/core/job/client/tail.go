@@ -13,7 +13,6 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/lifetime"
-	"github.com/meshnode/meshnode/internal/base/sorting"
 	"github.com/meshnode/meshnode/internal/core/job/ledger"
 	"github.com/meshnode/meshnode/internal/core/job/livelog"
 	"github.com/meshnode/meshnode/internal/core/net/rpc"
@@ -78,7 +77,7 @@ func (c *Client) RunningLogs(ctx context.Context, job protocol.CID, each func(ap
 			source.next = time.Time{}
 		}
 	}
-	sorting.StableBy(running, func(a, b api.LogEntry) int { return cmp.Or(len(a.Task)-len(b.Task), cmp.Compare(a.Task, b.Task)) })
+	slices.SortStableFunc(running, func(a, b api.LogEntry) int { return cmp.Or(len(a.Task)-len(b.Task), cmp.Compare(a.Task, b.Task)) })
 	for i := 0; err == nil && i < len(running); i++ {
 		err = each(running[i])
 	}

@@ -7,7 +7,6 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
-	"github.com/meshnode/meshnode/internal/base/sorting"
 	"github.com/meshnode/meshnode/internal/core/job/ledger"
 	"github.com/meshnode/meshnode/internal/core/job/preparing"
 	"github.com/meshnode/meshnode/protocol"
@@ -158,7 +157,7 @@ func (l *loop) loadJob(now time.Time, id protocol.CID, m *protocol.Manifest, sto
 		history = l.archive.History(id) // the merge removes an outdated summary with its history
 	}
 	// The disk also has the receipts that the ledger dropped. Earlier stages decide which ones count.
-	sorting.StableBy(stored.Receipts, func(a, b ledger.Receipt) int { return a.Body.Task.Stage - b.Body.Task.Stage })
+	slices.SortStableFunc(stored.Receipts, func(a, b ledger.Receipt) int { return a.Body.Task.Stage - b.Body.Task.Stage })
 	l.merge(now, j, stored, true)
 	switch {
 	case j.ended && len(history) > 0:

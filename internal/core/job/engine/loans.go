@@ -9,7 +9,6 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
-	"github.com/meshnode/meshnode/internal/base/sorting"
 	"github.com/meshnode/meshnode/internal/core/job/borrow"
 	"github.com/meshnode/meshnode/internal/core/job/candidate"
 	"github.com/meshnode/meshnode/protocol"
@@ -62,7 +61,7 @@ func (s *loans) current(now time.Time) []scheduler.Node {
 		n.Trip = cmp.Or(c.RoundTrip(id), n.Trip)
 		nodes = append(nodes, n)
 	}
-	sorting.By(nodes, func(a, b scheduler.Node) int { return cmp.Compare(a.ID, b.ID) }) // so that views can be compared
+	slices.SortFunc(nodes, func(a, b scheduler.Node) int { return cmp.Compare(a.ID, b.ID) }) // so that views can be compared
 	return nodes
 }
 

@@ -5,7 +5,6 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
-	"github.com/meshnode/meshnode/internal/base/sorting"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -43,7 +42,7 @@ func PageOf(all []*protocol.JobBrief, q *protocol.JobList) (page []*protocol.Job
 		}
 	}
 	if filter.PerName > 0 {
-		sorting.By(matches, newerFirst)
+		slices.SortFunc(matches, newerFirst)
 		matches = newestPerName(matches, filter)
 	}
 
@@ -70,12 +69,12 @@ func newest(matches []match, n int) []match {
 			best = append(best, m)
 		}
 		if len(best) > 2*n {
-			sorting.By(best, newerFirst)
+			slices.SortFunc(best, newerFirst)
 			bound = new(best[n].at)
 			best = best[:n]
 		}
 	}
-	sorting.By(best, newerFirst)
+	slices.SortFunc(best, newerFirst)
 	return best[:n]
 }
 

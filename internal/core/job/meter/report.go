@@ -14,7 +14,6 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/fanout"
-	"github.com/meshnode/meshnode/internal/base/sorting"
 	"github.com/meshnode/meshnode/internal/core/net/cluster"
 	"github.com/meshnode/meshnode/internal/core/net/rpc"
 	"github.com/meshnode/meshnode/protocol"
@@ -95,10 +94,10 @@ func (r Reporter) Report(ctx context.Context, since time.Time) (api.UsageReport,
 			})
 		}
 	})
-	sorting.By(report.Rows, func(a, b api.UsageRow) int {
+	slices.SortFunc(report.Rows, func(a, b api.UsageRow) int {
 		return cmp.Or(cmp.Compare(a.Submitter, b.Submitter), cmp.Compare(a.Node, b.Node))
 	})
-	sorting.By(report.Missing, func(a, b api.MissingNode) int { return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.ID, b.ID)) })
+	slices.SortFunc(report.Missing, func(a, b api.MissingNode) int { return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.ID, b.ID)) })
 	return report, ctx.Err()
 }
 

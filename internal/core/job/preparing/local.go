@@ -13,7 +13,6 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
-	"github.com/meshnode/meshnode/internal/base/sorting"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -149,7 +148,7 @@ func (l *Local) List(now time.Time, self peer.ID) (list []protocol.Preparation) 
 		}
 	}
 
-	sorting.By(list, func(a, b protocol.Preparation) int {
+	slices.SortFunc(list, func(a, b protocol.Preparation) int {
 		return cmp.Or(cmp.Compare(a.Job, b.Job), cmp.Compare(a.What, b.What), cmp.Compare(b.Done, a.Done))
 	})
 	return slices.CompactFunc(list, func(a, b protocol.Preparation) bool { return a.Job == b.Job && a.What == b.What })

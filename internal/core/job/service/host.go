@@ -13,7 +13,6 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/internal/base/lifetime"
-	"github.com/meshnode/meshnode/internal/base/sorting"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -109,6 +108,6 @@ func (h *Host) replicasOf(job protocol.CID) (out []protocol.Replica) {
 			out = append(out, protocol.Replica{Index: key.task.Index, State: r.state})
 		}
 	}
-	sorting.By(out, func(a, b protocol.Replica) int { return a.Index - b.Index })
+	slices.SortFunc(out, func(a, b protocol.Replica) int { return a.Index - b.Index })
 	return out
 }

@@ -12,7 +12,6 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/cause"
-	"github.com/meshnode/meshnode/internal/base/sorting"
 	"github.com/meshnode/meshnode/internal/core/data/replica"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage"
@@ -83,7 +82,7 @@ func holdings(inputs []api.PlannedInput) []api.Holding {
 		}
 	}
 	out := slices.AppendSeq([]api.Holding{}, maps.Values(byNode))
-	sorting.By(out, func(a, b api.Holding) int { return cmp.Or(cmp.Compare(b.Bytes, a.Bytes), cmp.Compare(a.Node, b.Node)) })
+	slices.SortFunc(out, func(a, b api.Holding) int { return cmp.Or(cmp.Compare(b.Bytes, a.Bytes), cmp.Compare(a.Node, b.Node)) })
 	return out
 }
 

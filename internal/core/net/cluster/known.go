@@ -10,7 +10,6 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
-	"github.com/meshnode/meshnode/internal/base/sorting"
 	"github.com/meshnode/meshnode/internal/core/net/mesh/datadir"
 	"github.com/meshnode/meshnode/internal/core/net/mesh/view"
 	"github.com/meshnode/meshnode/protocol"
@@ -164,7 +163,7 @@ func (c *Cluster) collectKnown() []knownEntry {
 			entries = append(entries, knownEntry{ID: m.ID, Has: has, Segments: c.keepsSegments(m.ID), Marks: marks})
 		}
 	}
-	sorting.By(entries, func(a, b knownEntry) int { return cmp.Compare(a.ID, b.ID) })
+	slices.SortFunc(entries, func(a, b knownEntry) int { return cmp.Compare(a.ID, b.ID) })
 	c.known.set(entries)
 	return entries
 }

@@ -10,7 +10,6 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/api"
-	"github.com/meshnode/meshnode/internal/base/sorting"
 	"github.com/meshnode/meshnode/internal/core/net/mesh/view"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -36,7 +35,7 @@ func (c *Cluster) Peers() []api.Peer {
 		}
 		return 1
 	}
-	sorting.StableBy(out, func(a, b api.Peer) int {
+	slices.SortStableFunc(out, func(a, b api.Peer) int {
 		if a.State == api.Away && b.State == api.Away {
 			return 0 // already in order
 		}
@@ -86,7 +85,7 @@ func (c *Cluster) AllPeers(ctx context.Context) (peers []api.Peer, silent []stri
 		})
 	}
 	wg.Wait()
-	sorting.By(peers, func(a, b api.Peer) int {
+	slices.SortFunc(peers, func(a, b api.Peer) int {
 		return cmp.Or(cmp.Compare(a.Region, b.Region), cmp.Compare(a.Name, b.Name), cmp.Compare(a.ID, b.ID))
 	})
 	slices.Sort(silent)

@@ -11,7 +11,6 @@ import (
 	libp2pproto "github.com/libp2p/go-libp2p/core/protocol"
 
 	"github.com/meshnode/meshnode/api"
-	"github.com/meshnode/meshnode/internal/base/sorting"
 	"github.com/meshnode/meshnode/internal/core/net/mesh/dial"
 	"github.com/meshnode/meshnode/internal/core/net/mesh/link"
 	"github.com/meshnode/meshnode/internal/core/net/mesh/region"
@@ -161,7 +160,7 @@ func (m *Mesh) contacts(now time.Time) []Contact {
 		c.Foreign = c.Connected && m.incompatible(p)
 		out = append(out, *c)
 	}
-	sorting.By(out, func(a, b Contact) int { return cmp.Compare(a.ID, b.ID) })
+	slices.SortFunc(out, func(a, b Contact) int { return cmp.Compare(a.ID, b.ID) })
 	return out
 }
 

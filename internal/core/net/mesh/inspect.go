@@ -5,11 +5,11 @@ import (
 	"errors"
 	"io/fs"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
-	"github.com/meshnode/meshnode/internal/base/sorting"
 	"github.com/meshnode/meshnode/internal/core/net/mesh/auth"
 	"github.com/meshnode/meshnode/internal/core/net/mesh/datadir"
 	"github.com/meshnode/meshnode/internal/core/net/mesh/dial"
@@ -113,7 +113,7 @@ func (r *DirState) readPeers(h datadir.Dir, newcomer bool, now time.Time) {
 			r.Known = append(r.Known, KnownPeer{s.Peer, link.HostPorts(book.Addrs(s.Peer)), time.Unix(s.Seen, 0)})
 		}
 	}
-	sorting.By(r.Known, func(a, b KnownPeer) int {
+	slices.SortFunc(r.Known, func(a, b KnownPeer) int {
 		return cmp.Or(b.Seen.Compare(a.Seen), cmp.Compare(a.ID, b.ID))
 	})
 }

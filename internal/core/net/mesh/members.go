@@ -9,7 +9,6 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
-	"github.com/meshnode/meshnode/internal/base/sorting"
 	"github.com/meshnode/meshnode/internal/core/net/mesh/link"
 	"github.com/meshnode/meshnode/internal/core/net/mesh/view"
 	"github.com/meshnode/meshnode/protocol"
@@ -38,7 +37,7 @@ func (m *Mesh) Members() []view.Member {
 			Boot: m.cfg.Boot, Slots: slots, Paused: slots == 0, Draining: m.Draining(m.id.ID), Load: m.gossip.Latest().Clone(), LastSeen: time.Now(),
 			Region: m.id.Region,
 		})
-		sorting.By(out, func(a, b view.Member) int { return cmp.Compare(a.ID, b.ID) })
+		slices.SortFunc(out, func(a, b view.Member) int { return cmp.Compare(a.ID, b.ID) })
 	}
 	return out
 }

@@ -16,7 +16,6 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/fanout"
-	"github.com/meshnode/meshnode/internal/base/sorting"
 	"github.com/meshnode/meshnode/internal/core/net/cluster"
 	"github.com/meshnode/meshnode/internal/core/net/rpc"
 	jobusage "github.com/meshnode/meshnode/internal/core/task/usage"
@@ -157,10 +156,10 @@ func (s *Service) Collect(ctx context.Context) api.Activity {
 	all := api.Activity{Pools: []api.Pool{}, Usage: []api.Usage{}}
 	s.askAll(ctx, &request{}, func(from peer.ID, r *response) { r.addTo(&all, from) })
 	newestFirst := func(a, b api.Pool) int { return cmp.Or(b.Started.Compare(a.Started), cmp.Compare(a.ID, b.ID)) }
-	sorting.By(all.Pools, newestFirst)
-	sorting.By(all.FailedPools, newestFirst)
-	sorting.By(all.Usage, func(a, b api.Usage) int { return cmp.Compare(a.Node, b.Node) })
-	sorting.By(all.Ports, comparePorts)
+	slices.SortFunc(all.Pools, newestFirst)
+	slices.SortFunc(all.FailedPools, newestFirst)
+	slices.SortFunc(all.Usage, func(a, b api.Usage) int { return cmp.Compare(a.Node, b.Node) })
+	slices.SortFunc(all.Ports, comparePorts)
 	return all
 }
 

@@ -4,11 +4,11 @@ import (
 	"cmp"
 	"math"
 	"regexp"
+	"slices"
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/api"
-	"github.com/meshnode/meshnode/internal/base/sorting"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -35,7 +35,7 @@ func (p port) invalid() bool {
 
 // encodePorts returns the first ports in the order of comparePorts.
 func encodePorts(ports []api.Port) (out []port) {
-	sorting.By(ports, comparePorts)
+	slices.SortFunc(ports, comparePorts)
 	for _, p := range ports[:min(len(ports), maxPorts)] {
 		out = append(out, port{p.Job, p.Task, p.Port, p.Declared, p.Listening, p.Allowed})
 	}

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/meshnode/meshnode/api"
-	"github.com/meshnode/meshnode/internal/base/sorting"
 	"github.com/meshnode/meshnode/internal/core/pool/calls"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -74,7 +73,7 @@ func (h *Host) Pools() []api.Pool {
 	for s, pool := range open {
 		out = append(out, withProgress(pool, s.Progress()))
 	}
-	sorting.By(out, func(a, b api.Pool) int { return b.Started.Compare(a.Started) })
+	slices.SortFunc(out, func(a, b api.Pool) int { return b.Started.Compare(a.Started) })
 	return out
 }
 

@@ -16,7 +16,6 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/lifetime"
-	"github.com/meshnode/meshnode/internal/base/sorting"
 	"github.com/meshnode/meshnode/internal/core/job/engine"
 	"github.com/meshnode/meshnode/internal/core/job/runnable"
 	"github.com/meshnode/meshnode/internal/core/job/submit"
@@ -211,7 +210,7 @@ type sessionMesh struct {
 // Places implements calls.Mesh. This node comes first.
 func (m *sessionMesh) Places() ([]calls.Node, error) {
 	alive, members := m.cluster.Alive(), m.cluster.Members()
-	sorting.By(members, func(a, b view.Member) int { return strings.Compare(a.Name, b.Name) })
+	slices.SortFunc(members, func(a, b view.Member) int { return strings.Compare(a.Name, b.Name) })
 	if m.leases {
 		m.cluster.RefreshUsageLater()
 	}

@@ -12,10 +12,10 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"slices"
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/lifetime"
-	"github.com/meshnode/meshnode/internal/base/sorting"
 	"github.com/meshnode/meshnode/internal/core/job/client"
 	"github.com/meshnode/meshnode/internal/core/pool/calls"
 	"github.com/meshnode/meshnode/internal/core/pool/value"
@@ -73,7 +73,7 @@ func Map[In, Out any](ctx context.Context, mesh *Mesh, name string, items []In, 
 	case err != nil:
 		return nil, err
 	case len(m.failed) > 0:
-		sorting.By(m.failed, byIndex)
+		slices.SortFunc(m.failed, byIndex)
 		return m.values, m.failed
 	}
 	return m.values, nil

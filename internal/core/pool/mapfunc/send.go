@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -13,7 +14,6 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/api"
-	"github.com/meshnode/meshnode/internal/base/sorting"
 	"github.com/meshnode/meshnode/internal/core/pool/calls"
 	"github.com/meshnode/meshnode/internal/core/pool/value"
 	"github.com/meshnode/meshnode/internal/core/task/scope"
@@ -139,7 +139,7 @@ func (g *gathering[Out]) add(first, n int, o Outcome[Out]) {
 			return
 		}
 	}
-	sorting.By(o.Failed, byIndex)
+	slices.SortFunc(o.Failed, byIndex)
 	g.done(o)
 }
 

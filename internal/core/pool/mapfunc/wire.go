@@ -13,7 +13,6 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/cause"
-	"github.com/meshnode/meshnode/internal/base/sorting"
 	"github.com/meshnode/meshnode/internal/core/pool/value"
 )
 
@@ -152,7 +151,7 @@ func decodeReply[Out any](f value.Format, data []byte, n int) (o Outcome[Out]) {
 
 	o.Values = v.Values
 	slices.Sort(final)
-	sorting.By(v.Failed, func(a, b batchFailure) int { return cmp.Compare(a.Index, b.Index) })
+	slices.SortFunc(v.Failed, func(a, b batchFailure) int { return cmp.Compare(a.Index, b.Index) })
 	v.Failed = slices.CompactFunc(v.Failed, func(a, b batchFailure) bool { return a.Index == b.Index })
 	for _, x := range v.Failed {
 		_, isFinal := slices.BinarySearch(final, x.Index)

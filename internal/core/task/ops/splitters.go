@@ -9,7 +9,6 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/meshnode/meshnode/internal/base/sorting"
 	"github.com/meshnode/meshnode/internal/core/task/record"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -108,7 +107,7 @@ func (s *Splitters) run(t Task, out *output, _ io.Writer) error {
 	if err != nil {
 		return err
 	}
-	sorting.StableBy(all, func(a, b weighted) int { return bytes.Compare(a.key, b.key) })
+	slices.SortStableFunc(all, func(a, b weighted) int { return bytes.Compare(a.key, b.key) })
 	at, sum := -1, int64(0)
 	for i := 1; i < s.Partitions; i++ {
 		for at < len(all)-1 && (at < 0 || sum <= share(total, i, s.Partitions)) {

@@ -9,12 +9,12 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
 
 	"github.com/meshnode/meshnode/internal/base/filetree"
-	"github.com/meshnode/meshnode/internal/base/sorting"
 	"github.com/meshnode/meshnode/internal/core/task/shellcmd"
 )
 
@@ -183,7 +183,7 @@ func (d *Dir) Seal() error {
 			changes = append(changes, filetree.Change{Old: &old, New: &sealed})
 		}
 	}
-	sorting.By(changes, func(a, b filetree.Change) int { return cmp.Compare(a.New.Name, b.New.Name) })
+	slices.SortFunc(changes, func(a, b filetree.Change) int { return cmp.Compare(a.New.Name, b.New.Name) })
 	if err := d.apply(changes, nil); err != nil {
 		return err
 	}

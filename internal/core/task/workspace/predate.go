@@ -7,14 +7,13 @@ import (
 	"time"
 
 	"github.com/meshnode/meshnode/internal/base/merge"
-	"github.com/meshnode/meshnode/internal/base/sorting"
 	"github.com/meshnode/meshnode/internal/core/task/shellcmd"
 )
 
 // predate makes each returned file older than the sent files that were written after its job was submitted, because
 // that job lacked them.
 func (s *Source) predate(returned []File, changedAt []time.Time) {
-	sorting.By(changedAt, time.Time.Compare)
+	slices.SortFunc(changedAt, time.Time.Compare)
 	byEdit := map[int]map[string]time.Time{} // the times of the files, by the first index in changedAt that they lack
 	for _, f := range returned {
 		jobs := s.Histories[f.Name].Jobs

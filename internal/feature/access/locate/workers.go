@@ -10,7 +10,6 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/fanout"
-	"github.com/meshnode/meshnode/internal/base/sorting"
 	"github.com/meshnode/meshnode/internal/core/job/livelog"
 	"github.com/meshnode/meshnode/internal/core/net/cluster"
 	"github.com/meshnode/meshnode/internal/core/net/rpc"
@@ -146,7 +145,7 @@ func (f *Finder) Annotate(ctx context.Context, st *api.JobStatus) {
 			st.Sessions = append(st.Sessions, session)
 		}
 	}
-	sorting.By(st.Sessions, func(a, b api.Session) int {
+	slices.SortFunc(st.Sessions, func(a, b api.Session) int {
 		return cmp.Or(a.Since.Compare(b.Since), cmp.Compare(a.Task, b.Task), cmp.Compare(a.Member, b.Member), cmp.Compare(a.Kind, b.Kind))
 	})
 }

@@ -27,6 +27,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -35,7 +36,6 @@ import (
 
 	"github.com/meshnode/meshnode/internal/base/disk"
 	"github.com/meshnode/meshnode/internal/base/filetree"
-	"github.com/meshnode/meshnode/internal/base/sorting"
 	"github.com/meshnode/meshnode/internal/feature/sandbox/tenant"
 )
 
@@ -156,7 +156,7 @@ func (c Cache) all() ([]Package, error) {
 			return nil, fmt.Errorf("reading the package cache: %w", err)
 		}
 	}
-	sorting.StableBy(packages, func(a, b Package) int {
+	slices.SortStableFunc(packages, func(a, b Package) int {
 		return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.Version, b.Version))
 	})
 	return packages, nil

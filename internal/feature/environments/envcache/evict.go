@@ -7,7 +7,6 @@ import (
 	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/base/disk"
 	"github.com/meshnode/meshnode/internal/base/quantity"
-	"github.com/meshnode/meshnode/internal/base/sorting"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -90,7 +89,7 @@ func (c Cache) byAge() ([]Package, error) {
 	_ = c.Sweep() // garbage only costs space
 	packages, err := c.all()
 	packages = slices.DeleteFunc(packages, func(p Package) bool { return p.Sandbox != "" && !p.tree })
-	sorting.By(packages, func(a, b Package) int { return a.LastUsed.Compare(b.LastUsed) })
+	slices.SortFunc(packages, func(a, b Package) int { return a.LastUsed.Compare(b.LastUsed) })
 	return packages, err
 }
 

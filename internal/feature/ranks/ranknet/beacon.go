@@ -17,8 +17,6 @@ import (
 	"time"
 
 	"golang.org/x/sync/errgroup"
-
-	"github.com/meshnode/meshnode/internal/base/sorting"
 )
 
 const (
@@ -57,7 +55,7 @@ func machineCandidates(rank int) (all []candidate, err error) {
 	if err != nil {
 		return nil, err
 	}
-	sorting.StableBy(interfaces, func(a, b net.Interface) int { return cmp.Compare(speedOf(b.Name), speedOf(a.Name)) })
+	slices.SortStableFunc(interfaces, func(a, b net.Interface) int { return cmp.Compare(speedOf(b.Name), speedOf(a.Name)) })
 	for _, i := range interfaces {
 		if i.Flags&net.FlagUp == 0 {
 			continue

@@ -13,7 +13,6 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/meshnode/meshnode/internal/base/sorting"
 	"github.com/meshnode/meshnode/internal/feature/sandbox/pathset"
 )
 
@@ -92,7 +91,7 @@ func (g *Grafter) Graft() (Placement, error) {
 // inOrder returns places with parents first, and with an alias and all below it after the place that it leads to.
 func inOrder(places []Place) []Place {
 	var direct, aliased []Place
-	for _, p := range sorting.CollectStable(slices.Values(places), func(a, b Place) int { return cmp.Compare(a.Path, b.Path) }) {
+	for _, p := range slices.SortedStableFunc(slices.Values(places), func(a, b Place) int { return cmp.Compare(a.Path, b.Path) }) {
 		isAbove := func(alias Place) bool { return alias.Path != p.Path && pathset.Within(p.Path, alias.Path) }
 		if p.AliasOf != "" || slices.ContainsFunc(aliased, isAbove) {
 			aliased = append(aliased, p)

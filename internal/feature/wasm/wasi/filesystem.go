@@ -8,7 +8,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/meshnode/meshnode/internal/base/sorting"
 	"github.com/meshnode/meshnode/internal/feature/subprocess"
 )
 
@@ -19,7 +18,7 @@ type fileSystem struct{ files []subprocess.File } // sorted by name
 
 func newFileSystem(files []subprocess.File) fs.FS {
 	files = slices.Clone(files)
-	sorting.By(files, func(a, b subprocess.File) int { return cmp.Compare(a.Name, b.Name) })
+	slices.SortFunc(files, func(a, b subprocess.File) int { return cmp.Compare(a.Name, b.Name) })
 	return fileSystem{files}
 }
 

@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"encoding/binary"
 	"slices"
-
-	"github.com/meshnode/meshnode/internal/base/sorting"
 )
 
 // Go's linker omits runs of zeros from a program's data, which yields tens of thousands of small
@@ -59,7 +57,7 @@ func readSegments(b []byte) (all []segment, ok bool) {
 		}
 		all = append(all, segment{uint32(at), data})
 	}
-	sorting.StableBy(all, func(a, b segment) int { return cmp.Compare(a.at, b.at) })
+	slices.SortStableFunc(all, func(a, b segment) int { return cmp.Compare(a.at, b.at) })
 	for i := 1; i < len(all); i++ {
 		if uint64(all[i-1].at)+uint64(len(all[i-1].data)) > uint64(all[i].at) {
 			return nil, false

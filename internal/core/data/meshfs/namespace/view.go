@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/meshnode/meshnode/api"
-	"github.com/meshnode/meshnode/internal/base/sorting"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -120,6 +119,6 @@ func Dir(states map[string]protocol.FileState) []Entry {
 		}
 		all, taken[e.Info.Path] = append(all, e), true
 	}
-	sorting.By(all, func(a, b Entry) int { return strings.Compare(a.Info.Path, b.Info.Path) })
+	slices.SortFunc(all, func(a, b Entry) int { return strings.Compare(a.Info.Path, b.Info.Path) })
 	return all
 }

@@ -9,7 +9,6 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/api"
-	"github.com/meshnode/meshnode/internal/base/sorting"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -186,7 +185,7 @@ func Remove(s protocol.FileState, e Entry) protocol.FileState {
 	out := keepOnly(s, slices.DeleteFunc(conflicts, func(o Entry) bool { return e.Has(o.Versions[0].Dot) }))
 	if e.IsConflict() && current != nil {
 		out.Versions = append(out.Versions, current.Versions...)
-		sorting.By(out.Versions, func(a, b protocol.FileVersion) int { return b.Dot.Compare(a.Dot) })
+		slices.SortFunc(out.Versions, func(a, b protocol.FileVersion) int { return b.Dot.Compare(a.Dot) })
 	}
 	return out
 }

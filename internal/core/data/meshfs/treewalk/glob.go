@@ -9,7 +9,6 @@ import (
 	"strings"
 
 	"github.com/meshnode/meshnode/api"
-	"github.com/meshnode/meshnode/internal/base/sorting"
 	"github.com/meshnode/meshnode/internal/core/data/meshfs/namespace"
 )
 
@@ -106,7 +105,7 @@ func Glob(ctx context.Context, t Lister, pattern string) (files []api.FileInfo, 
 			return nil, 0, err
 		}
 	}
-	sorting.By(files, func(a, b api.FileInfo) int { return strings.Compare(a.Path, b.Path) })
+	slices.SortFunc(files, func(a, b api.FileInfo) int { return strings.Compare(a.Path, b.Path) })
 	return slices.CompactFunc(files, func(a, b api.FileInfo) bool { return a.Path == b.Path }), links, nil
 }
 

@@ -8,7 +8,6 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/api"
-	"github.com/meshnode/meshnode/internal/base/sorting"
 )
 
 // List returns all known current and removed members, sorted by ID. It includes members that
@@ -41,7 +40,7 @@ func (r *Roster) List() []api.Admission {
 		out[i].Roles, out[i].Until = []string{}, time.Unix(o.at, 0).UTC()
 		out[i].Removed = &api.Removal{Name: rec.Name, By: rec.By, ByName: rec.ByName, At: out[i].Until, Compromised: o.compromised}
 	}
-	sorting.By(out, func(a, b api.Admission) int { return strings.Compare(a.ID.String(), b.ID.String()) })
+	slices.SortFunc(out, func(a, b api.Admission) int { return strings.Compare(a.ID.String(), b.ID.String()) })
 	return out
 }
 

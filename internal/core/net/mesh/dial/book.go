@@ -12,7 +12,6 @@ import (
 	ma "github.com/multiformats/go-multiaddr"
 	manet "github.com/multiformats/go-multiaddr/net"
 
-	"github.com/meshnode/meshnode/internal/base/sorting"
 	"github.com/meshnode/meshnode/internal/core/net/mesh/datadir"
 	"github.com/meshnode/meshnode/internal/core/net/mesh/link"
 	"github.com/meshnode/meshnode/protocol"
@@ -190,7 +189,7 @@ func (k *Book) Save(h datadir.Dir, sync bool) error {
 	if !dirty {
 		return nil
 	}
-	sorting.By(pages, func(a, b bookEntry) int { return cmp.Compare(a.Peer, b.Peer) })
+	slices.SortFunc(pages, func(a, b bookEntry) int { return cmp.Compare(a.Peer, b.Peer) })
 	err := errors.Join(h.Write(datadir.BookFile, protocol.Encode(pages), sync), saveGiven(h, pages, sync))
 	if err != nil {
 		k.mu.Lock()

@@ -3,12 +3,12 @@ package dial
 import (
 	"cmp"
 	"maps"
+	"slices"
 	"sync"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
-	"github.com/meshnode/meshnode/internal/base/sorting"
 	"github.com/meshnode/meshnode/internal/core/net/mesh/datadir"
 	"github.com/meshnode/meshnode/internal/core/net/mesh/view"
 	"github.com/meshnode/meshnode/protocol"
@@ -65,7 +65,7 @@ func (m *LastSeen) update(now []sighting) {
 
 // sorted returns all records, most recently seen first. The caller holds m.mu.
 func (m *LastSeen) sorted() []sighting {
-	return sorting.Collect(maps.Values(m.known), func(a, b sighting) int {
+	return slices.SortedFunc(maps.Values(m.known), func(a, b sighting) int {
 		return cmp.Or(cmp.Compare(b.Seen, a.Seen), cmp.Compare(a.Peer, b.Peer))
 	})
 }

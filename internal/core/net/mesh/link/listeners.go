@@ -13,8 +13,6 @@ import (
 	"github.com/libp2p/go-netroute"
 	ma "github.com/multiformats/go-multiaddr"
 	manet "github.com/multiformats/go-multiaddr/net"
-
-	"github.com/meshnode/meshnode/internal/base/sorting"
 )
 
 // rankTTL is how long the order of an unchanged set of addresses is reused. Ranking asks the kernel
@@ -39,7 +37,7 @@ func NewListeners(bound func() []ma.Multiaddr) *Listeners { return &Listeners{bo
 // ListenAddresses returns the addresses of the host's sockets, which may be wildcards, sorted.
 func (l *Listeners) ListenAddresses() []ma.Multiaddr {
 	addrs := slices.DeleteFunc(l.bound(), IsRelayed) // the relay client's listener is no socket
-	sorting.By(addrs, ma.Multiaddr.Compare)
+	slices.SortFunc(addrs, ma.Multiaddr.Compare)
 	return addrs
 }
 
@@ -108,7 +106,7 @@ func MachineIPs() ([]netip.Addr, error) {
 			ips = append(ips, ip)
 		}
 	}
-	sorting.By(ips, netip.Addr.Compare)
+	slices.SortFunc(ips, netip.Addr.Compare)
 	return ips, nil
 }
 
@@ -208,7 +206,7 @@ func rank(interfaces []netInterface, defaults []netip.Addr) []netip.Addr {
 		}
 		return 0
 	}
-	sorting.StableBy(ips, func(a, b netip.Addr) int {
+	slices.SortStableFunc(ips, func(a, b netip.Addr) int {
 		return cmp.Or(cmp.Compare(tiers[a], tiers[b]), cmp.Compare(private(a), private(b)), cmp.Compare(a.BitLen(), b.BitLen()))
 	})
 	return ips

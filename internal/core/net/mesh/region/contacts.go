@@ -15,7 +15,6 @@ import (
 	"github.com/libp2p/go-libp2p/core/peerstore"
 
 	"github.com/meshnode/meshnode/internal/base/lifetime"
-	"github.com/meshnode/meshnode/internal/base/sorting"
 	"github.com/meshnode/meshnode/internal/core/net/mesh/link"
 )
 
@@ -155,7 +154,7 @@ func (b *Bridge) trim() {
 			unused = append(unused, c)
 		}
 	}
-	sorting.By(unused, func(x, y network.Conn) int { return x.Stat().Opened.Compare(y.Stat().Opened) })
+	slices.SortFunc(unused, func(x, y network.Conn) int { return x.Stat().Opened.Compare(y.Stat().Opened) })
 	for _, c := range unused[:max(0, len(unused)-maxForeign)] {
 		_ = c.Close()
 	}

@@ -9,7 +9,6 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
-	"github.com/meshnode/meshnode/internal/base/sorting"
 	"github.com/meshnode/meshnode/internal/core/net/mesh/auth"
 	"github.com/meshnode/meshnode/internal/core/net/mesh/link"
 	"github.com/meshnode/meshnode/internal/core/net/mesh/view"
@@ -263,6 +262,6 @@ func (d *Directory) Infos(now time.Time) []Info {
 		}
 		out = append(out, info)
 	}
-	sorting.By(out, func(a, b Info) int { return cmp.Compare(a.Name, b.Name) })
+	slices.SortFunc(out, func(a, b Info) int { return cmp.Compare(a.Name, b.Name) })
 	return out
 }

@@ -14,7 +14,6 @@ import (
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 
-	"github.com/meshnode/meshnode/internal/base/sorting"
 	"github.com/meshnode/meshnode/internal/core/net/mesh/auth"
 	"github.com/meshnode/meshnode/internal/core/net/mesh/link"
 	"github.com/meshnode/meshnode/internal/core/net/mesh/load"
@@ -208,7 +207,7 @@ func pickSummaries(all, known []summary) []summary {
 		}
 		return 0
 	}
-	sorting.StableBy(all, func(a, b summary) int { return resp(a) - resp(b) })
+	slices.SortStableFunc(all, func(a, b summary) int { return resp(a) - resp(b) })
 	return all[:min(len(all), maxForwarded)]
 }
 

@@ -4,11 +4,11 @@ import (
 	"cmp"
 	"context"
 	"math/rand/v2"
+	"slices"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
-	"github.com/meshnode/meshnode/internal/base/sorting"
 	"github.com/meshnode/meshnode/internal/core/net/mesh/link"
 	"github.com/meshnode/meshnode/internal/core/net/mesh/load"
 	"github.com/meshnode/meshnode/internal/core/net/mesh/view"
@@ -117,7 +117,7 @@ func (l *localRegion) membersOf(region string, infos []memberInfo, live bool) []
 			Boot: i.Meta.Boot, Slots: i.Meta.Slots, Load: current.Clone(), Region: region, Draining: i.Meta.Draining, Paused: i.Meta.Paused(),
 		})
 	}
-	sorting.By(out, func(a, b view.Member) int { return cmp.Compare(a.ID, b.ID) })
+	slices.SortFunc(out, func(a, b view.Member) int { return cmp.Compare(a.ID, b.ID) })
 	return out
 }
 

@@ -2,11 +2,10 @@ package relay
 
 import (
 	"cmp"
+	"slices"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
-
-	"github.com/meshnode/meshnode/internal/base/sorting"
 )
 
 const (
@@ -76,7 +75,7 @@ func (s *search) next(candidates []candidate, now time.Time) []candidate {
 		}
 		due = append(due, c)
 	}
-	sorting.StableBy(due, func(a, b candidate) int {
+	slices.SortStableFunc(due, func(a, b candidate) int {
 		return cmp.Or(cmp.Compare(s.asked[a.id].delay, s.asked[b.id].delay), cmp.Compare(b.promise(), a.promise()))
 	})
 	due = due[:min(len(due), maxAsked)]
