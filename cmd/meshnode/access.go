@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/meshnode/meshnode/api"
-	"github.com/meshnode/meshnode/internal/cli/clierr"
+	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/cli/frontend/pipeline"
 	"github.com/meshnode/meshnode/internal/cli/jobs/enter"
 	"github.com/meshnode/meshnode/internal/cli/ui/advice"
@@ -97,7 +97,7 @@ func (x *invocation) explainRemoval(err error) error {
 		return err
 	}
 	if removed := node.RemovalOf(dir); removed != nil {
-		return clierr.WithHint(fmt.Errorf("access to the task has ended: %w", removed), advice.Rejoin(dir))
+		return cause.WithHint(fmt.Errorf("access to the task has ended: %w", removed), advice.Rejoin(dir))
 	}
 	return err
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/meshnode/meshnode/internal/base/quantity"
 	"github.com/meshnode/meshnode/internal/cli/args/input"
 	"github.com/meshnode/meshnode/internal/cli/args/pathcheck"
 	"github.com/meshnode/meshnode/internal/cli/ui/progress"
@@ -51,7 +52,7 @@ meshnode run --map 'exec:tr a-z A-Z' --in $(meshnode add docs)`,
 				return err
 			}
 			if added.LinksLeft > 0 {
-				fmt.Fprintf(os.Stderr, "meshnode: note: skipped %s pointing outside the folder\n", render.Count(added.LinksLeft, "symbolic link"))
+				fmt.Fprintf(os.Stderr, "meshnode: note: skipped %s pointing outside the folder\n", quantity.Count(added.LinksLeft, "symbolic link"))
 			}
 			noteLongerPin(q.Keep, added.Until)
 			if s := added.Segments; s != nil {

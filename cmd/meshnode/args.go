@@ -7,11 +7,12 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/meshnode/meshnode/internal/base/cause"
+	"github.com/meshnode/meshnode/internal/base/quantity"
+	"github.com/meshnode/meshnode/internal/base/termtext"
 	"github.com/meshnode/meshnode/internal/cli/args/pathcheck"
 	"github.com/meshnode/meshnode/internal/cli/args/resolve"
-	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/ui/advice"
-	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -30,7 +31,7 @@ func exactly(n int, what string) cobra.PositionalArgs {
 func between(least, most int, what string) cobra.PositionalArgs {
 	return func(cmd *cobra.Command, args []string) error {
 		if len(args) < least || len(args) > most {
-			return fmt.Errorf("%s takes %s, not %s", cmd.CommandPath(), what, render.Count(len(args), "argument"))
+			return fmt.Errorf("%s takes %s, not %s", cmd.CommandPath(), what, quantity.Count(len(args), "argument"))
 		}
 		return nil
 	}
@@ -40,7 +41,7 @@ func between(least, most int, what string) cobra.PositionalArgs {
 func atLeast(n int, what string) cobra.PositionalArgs {
 	return func(cmd *cobra.Command, args []string) error {
 		if len(args) < n {
-			return fmt.Errorf("%s takes %s, but got %s", cmd.CommandPath(), what, render.Count(len(args), "argument"))
+			return fmt.Errorf("%s takes %s, but got %s", cmd.CommandPath(), what, quantity.Count(len(args), "argument"))
 		}
 		return nil
 	}
@@ -76,9 +77,9 @@ func eachArg(x *invocation, args []string, do func(string) error) error {
 			return err
 		}
 		failed++
-		fmt.Fprintf(x.stderr, "%s: %s\n", x.cmd.CommandPath(), render.Printable(err.Error()))
+		fmt.Fprintf(x.stderr, "%s: %s\n", x.cmd.CommandPath(), termtext.Printable(err.Error()))
 		next := advice.MissingRole(err)
-		if given := (*clierr.HintError)(nil); errors.As(err, &given) {
+		if given := (*cause.HintError)(nil); errors.As(err, &given) {
 			next = given.Hint
 		}
 		if next != "" && next != hint { // print a repeated hint only once

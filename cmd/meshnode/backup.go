@@ -7,10 +7,10 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/base/quantity"
-	"github.com/meshnode/meshnode/internal/cli/clierr"
+	"github.com/meshnode/meshnode/internal/base/termtext"
 	"github.com/meshnode/meshnode/internal/cli/ui/progress"
-	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/internal/server/localapi/route"
 )
 
@@ -33,14 +33,14 @@ paused until meshnode resume. While it is alone, its open jobs and schedules thu
 			done, err := route.Backup.Call(x.ctx, x.node, route.BackupDir{Path: x.args[0]}, report)
 			show.Close()
 			if errors.Is(err, route.ErrOldNode) {
-				return clierr.WithHint(errors.New("the node runs an earlier release, which cannot be backed up while it runs"),
+				return cause.WithHint(errors.New("the node runs an earlier release, which cannot be backed up while it runs"),
 					"stop it, and copy its directory before you start this release there")
 			}
 			if err != nil || x.json {
 				return x.printJSON(done, err)
 			}
 			return x.printf("backed up %s to %s, of which %s was new\n",
-				quantity.FormatBytes(done.Bytes), render.Printable(done.Dir), quantity.FormatBytes(done.CopiedBytes))
+				quantity.FormatBytes(done.Bytes), termtext.Printable(done.Dir), quantity.FormatBytes(done.CopiedBytes))
 		},
 	})
 }

@@ -8,11 +8,11 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/base/shellword"
 	"github.com/meshnode/meshnode/internal/cli/args/input"
 	"github.com/meshnode/meshnode/internal/cli/args/pathcheck"
 	"github.com/meshnode/meshnode/internal/cli/args/resolve"
-	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/jobs/result"
 	"github.com/meshnode/meshnode/internal/cli/ui/progress"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
@@ -123,7 +123,7 @@ func openCAR(stdin io.Reader, path string) (io.ReadCloser, int64, error) {
 	case err != nil:
 		return nil, 0, errors.Join(err, file.Close())
 	case info.IsDir():
-		return nil, 0, errors.Join(clierr.WithHint(fmt.Errorf("%s is a folder, not a CAR file", path),
+		return nil, 0, errors.Join(cause.WithHint(fmt.Errorf("%s is a folder, not a CAR file", path),
 			"store a folder with: meshnode add "+shellword.Path(path)), file.Close())
 	case !info.Mode().IsRegular():
 		return file, 0, nil

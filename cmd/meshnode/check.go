@@ -10,10 +10,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/meshnode/meshnode/internal/base/quantity"
+	"github.com/meshnode/meshnode/internal/base/termtext"
 	"github.com/meshnode/meshnode/internal/cli/args/flagvalue"
 	"github.com/meshnode/meshnode/internal/cli/node/diagnose"
 	"github.com/meshnode/meshnode/internal/cli/ui/progress"
-	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/node"
 )
 
@@ -45,7 +45,7 @@ The exit status is 1 if something is still damaged or missing, or could not be c
 
 // printChecked prints the problems that a check found and repaired.
 func printChecked(w io.Writer, done node.Checked) error {
-	text := fmt.Sprintf("read %s, %s: ", render.Count(int(done.Blocks), "block"), quantity.FormatBytes(done.Bytes))
+	text := fmt.Sprintf("read %s, %s: ", quantity.Count(int(done.Blocks), "block"), quantity.FormatBytes(done.Bytes))
 	switch damaged := len(done.Damaged); {
 	case damaged == 0:
 		text += "none damaged\n"
@@ -55,13 +55,13 @@ func printChecked(w io.Writer, done node.Checked) error {
 		text += fmt.Sprintf("%d damaged, %d repaired\n", damaged, len(done.Repaired))
 	}
 	if done.Rebuilt != "" {
-		text += "the database did not open and was rebuilt from its readable records; the old one is in " + render.Printable(done.Rebuilt) + "\n"
+		text += "the database did not open and was rebuilt from its readable records; the old one is in " + termtext.Printable(done.Rebuilt) + "\n"
 	}
 	for _, l := range done.Mended {
-		text += fmt.Sprintf("fetched missing blocks from other nodes: %s (%s)\n", l.CID, render.Printable(l.For))
+		text += fmt.Sprintf("fetched missing blocks from other nodes: %s (%s)\n", l.CID, termtext.Printable(l.For))
 	}
 	for _, l := range done.Lost {
-		text += fmt.Sprintf("incomplete: %s (%s), missing %s\n", l.CID, render.Printable(l.For), render.Count(l.Missing, "block"))
+		text += fmt.Sprintf("incomplete: %s (%s), missing %s\n", l.CID, termtext.Printable(l.For), quantity.Count(l.Missing, "block"))
 	}
 	if len(done.Mended)+len(done.Lost)+len(done.Damaged) == 0 && done.Rebuilt == "" {
 		text += "all content on this node is complete\n"
@@ -77,17 +77,17 @@ func describeTreeCheck(tree node.TreeCheck) string {
 	var b strings.Builder
 	list := func(label string, paths []string) {
 		for _, path := range paths {
-			fmt.Fprintf(&b, "%s: %s\n", label, render.Printable(path))
+			fmt.Fprintf(&b, "%s: %s\n", label, termtext.Printable(path))
 		}
 	}
 	list("restored a folder that still has files", tree.Folders)
 	list("recovered a lost edit", tree.Recovered)
 	list("protected from garbage collection again", tree.Repinned)
 	for _, info := range tree.Missing {
-		fmt.Fprintf(&b, "no live node has the content: %s (%s)\n", render.Printable(info.Path), info.CID)
+		fmt.Fprintf(&b, "no live node has the content: %s (%s)\n", termtext.Printable(info.Path), info.CID)
 	}
 	if b.Len() == 0 && tree.Error == "" {
-		fmt.Fprintf(&b, "checked %s in the shared tree: no problems\n", render.Count(tree.Names, "name"))
+		fmt.Fprintf(&b, "checked %s in the shared tree: no problems\n", quantity.Count(tree.Names, "name"))
 	}
 	return b.String()
 }

@@ -10,6 +10,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/meshnode/meshnode/internal/base/quantity"
+	"github.com/meshnode/meshnode/internal/base/termtext"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/node/diagnose"
 	"github.com/meshnode/meshnode/internal/cli/node/hostfix"
@@ -88,16 +90,16 @@ func printFindings(w io.Writer, found []node.Finding) error {
 	}
 	var b strings.Builder
 	for _, f := range found {
-		fmt.Fprintf(&b, "%-4s  %-*s  %s\n", f.Level, wide, f.Check, render.Printable(f.Text))
+		fmt.Fprintf(&b, "%-4s  %-*s  %s\n", f.Level, wide, f.Check, termtext.Printable(f.Text))
 		if f.Hint != "" {
-			fmt.Fprintf(&b, "%*s-> %s\n", 4+2+wide+2, "", render.Printable(f.Hint))
+			fmt.Fprintf(&b, "%*s-> %s\n", 4+2+wide+2, "", termtext.Printable(f.Hint))
 		}
 	}
 	bad, warn := counts[node.LevelBad], counts[node.LevelWarn]
 	if bad+warn == 0 {
 		b.WriteString("\nno problems found\n")
 	} else {
-		fmt.Fprintf(&b, "\n%d bad, %s\n", bad, render.Count(warn, "warning"))
+		fmt.Fprintf(&b, "\n%d bad, %s\n", bad, quantity.Count(warn, "warning"))
 	}
 	_, err := io.WriteString(w, b.String())
 	return err

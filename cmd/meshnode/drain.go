@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/base/quantity"
 	"github.com/meshnode/meshnode/internal/cli/args/flagvalue"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
@@ -103,7 +104,7 @@ func (o *drainOptions) run(x *invocation) error {
 	show.Close()
 	switch {
 	case errors.As(err, new(*clierr.SignalError)):
-		return clierr.WithHint(err, "the node is still in the mesh but accepts no work; continue with: "+
+		return cause.WithHint(err, "the node is still in the mesh but accepts no work; continue with: "+
 			x.Command()+" drain; or return it to service with: "+x.Command()+" drain --cancel")
 	case err != nil && x.json && st.Phase != "":
 		if e := render.JSON(x.out, st); e != nil {
@@ -120,7 +121,7 @@ func (o *drainOptions) run(x *invocation) error {
 		ctx, cancel := context.WithTimeout(x.ctx, endWithin)
 		defer cancel()
 		if !x.node.WaitGone(ctx) {
-			return clierr.WithHint(fmt.Errorf("the node left the mesh but did not exit within %v", endWithin), "stop its process with SIGTERM or Ctrl-C")
+			return cause.WithHint(fmt.Errorf("the node left the mesh but did not exit within %v", endWithin), "stop its process with SIGTERM or Ctrl-C")
 		}
 	}
 	if x.json {

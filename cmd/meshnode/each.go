@@ -8,8 +8,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/cli/args/flagvalue"
-	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/frontend/pipeline"
 	"github.com/meshnode/meshnode/internal/cli/jobs/each"
 	"github.com/meshnode/meshnode/internal/compat/parallel/plan"
@@ -134,7 +134,7 @@ func eachFlagError(err error) error {
 	flag := flagvalue.Unknown(err)
 	for _, u := range unsupportedOptions {
 		if slices.Contains(strings.Fields(u.options), strings.TrimLeft(flag, "-")) {
-			return clierr.WithHint(fmt.Errorf("%s of GNU parallel is not supported", flag), cmp.Or(u.instead, "leave it out"))
+			return cause.WithHint(fmt.Errorf("%s of GNU parallel is not supported", flag), cmp.Or(u.instead, "leave it out"))
 		}
 	}
 	return err

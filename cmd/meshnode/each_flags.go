@@ -7,8 +7,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/cli/args/flagvalue"
-	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/jobs/pythonenv"
 	"github.com/meshnode/meshnode/internal/compat/parallel/plan"
 )
@@ -149,12 +149,12 @@ func (o *eachFlags) checkDetach() error {
 	showsProgress := o.Progress || o.ETA || o.Bar
 	switch {
 	case o.JSON && !o.Detach:
-		return clierr.WithHint(errors.New("--json prints the job's ID, so it needs --detach"), "--joblog FILE writes a table of the commands")
+		return cause.WithHint(errors.New("--json prints the job's ID, so it needs --detach"), "--joblog FILE writes a table of the commands")
 	case o.Detach && o.Results != "":
-		return clierr.WithHint(errors.New("--detach returns before there is output for --results"),
+		return cause.WithHint(errors.New("--detach returns before there is output for --results"),
 			"collect one file for each command with: meshnode job result JOB --parts --out DIR")
 	case o.Detach && showsProgress:
-		return clierr.WithHint(errors.New("--detach returns before there is progress to show"), "see it with: meshnode job wait JOB")
+		return cause.WithHint(errors.New("--detach returns before there is progress to show"), "see it with: meshnode job wait JOB")
 	}
 	return nil
 }

@@ -9,9 +9,10 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/base/quantity"
+	"github.com/meshnode/meshnode/internal/base/termtext"
 	"github.com/meshnode/meshnode/internal/cli/args/resolve"
-	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/jobs/pythonenv"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/internal/feature/environments/envcache"
@@ -94,7 +95,7 @@ sends it again. A package that a worker is using is kept, and the exit status is
 			if x.json {
 				return errors.Join(err, render.JSON(x.out, done))
 			}
-			fmt.Fprintf(x.out, "removed %s, %s\n", render.Count(len(done.Removed), "package"), quantity.FormatBytes(done.Bytes))
+			fmt.Fprintf(x.out, "removed %s, %s\n", quantity.Count(len(done.Removed), "package"), quantity.FormatBytes(done.Bytes))
 			return err
 		},
 	})
@@ -147,7 +148,7 @@ func describeCached(packages []envcache.Package) string {
 	var images []string
 	for _, p := range packages {
 		if p.Name == envcache.ImageName && p.Sandbox == "" {
-			images = append(images, render.Printable(p.Version))
+			images = append(images, termtext.Printable(p.Version))
 		}
 	}
 	if len(images) == 0 {
@@ -164,7 +165,7 @@ func selectPackages(cache envcache.Cache, selectors []string) ([]envcache.Packag
 	}
 	for _, s := range selectors {
 		if !slices.ContainsFunc(packages, func(p envcache.Package) bool { return p.Matches(s) }) {
-			return nil, clierr.WithHint(fmt.Errorf("no cached package matches %q", s), describeCached(packages))
+			return nil, cause.WithHint(fmt.Errorf("no cached package matches %q", s), describeCached(packages))
 		}
 	}
 	return slices.DeleteFunc(packages, func(p envcache.Package) bool { return !slices.ContainsFunc(selectors, p.Matches) }), nil
@@ -194,7 +195,7 @@ func removePackages(cache envcache.Cache, packages []envcache.Package) (envRemov
 	done.Bytes += cache.FreePooled()
 	if len(inUse) > 0 {
 		err := fmt.Errorf("workers are using %s", strings.Join(inUse, ", "))
-		failed = errors.Join(failed, clierr.WithHint(err, "try again when their programs have ended"))
+		failed = errors.Join(failed, cause.WithHint(err, "try again when their programs have ended"))
 	}
 	return done, failed
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/lifetime"
+	"github.com/meshnode/meshnode/internal/base/termtext"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/internal/server/localapi/route"
@@ -67,7 +68,7 @@ set on-event in config.yaml. See docs/reference/events.md.`,
 				if e.Job.Defined() {
 					text += " (" + e.Job.String() + ")"
 				}
-				return x.printf("%s  %-14s  %s\n", e.Time.Local().Format(time.DateTime), e.Kind, render.Printable(text))
+				return x.printf("%s  %-14s  %s\n", e.Time.Local().Format(time.DateTime), e.Kind, termtext.Printable(text))
 			})
 			if ctx.Err() != nil && x.ctx.Err() == nil {
 				return clierr.WithStatus(clierr.Printed(syscall.EPIPE), clierr.StatusSignal+int(syscall.SIGPIPE))

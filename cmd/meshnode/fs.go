@@ -11,10 +11,10 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/base/shellword"
 	"github.com/meshnode/meshnode/internal/cli/args/pathcheck"
 	"github.com/meshnode/meshnode/internal/cli/args/resolve"
-	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/treeops"
 	"github.com/meshnode/meshnode/internal/server/localapi/route"
 	"github.com/meshnode/meshnode/node"
@@ -59,7 +59,7 @@ func forEachSource(x *invocation, args []string, do func(src, dst string) error)
 		case err != nil && !errors.Is(err, fs.ErrNotExist):
 			return err
 		case info.Kind != node.KindFolder:
-			return clierr.WithHint(fmt.Errorf("%s is not a folder, so it cannot take several sources", dst),
+			return cause.WithHint(fmt.Errorf("%s is not a folder, so it cannot take several sources", dst),
 				"create it first: meshnode fs mkdir -p "+shellword.Path(dst))
 		}
 	}
@@ -142,7 +142,7 @@ func newFSCopy(a *app) *cobra.Command {
 				case err != nil:
 					return err
 				case info.Kind == node.KindFolder && !recursive:
-					return clierr.WithHint(fmt.Errorf("%s is a folder", src), "add -r to copy folders")
+					return cause.WithHint(fmt.Errorf("%s is a folder", src), "add -r to copy folders")
 				}
 				if err := treeops.CheckAbsent(x.ctx, x.tree, dst, force); err != nil {
 					return err

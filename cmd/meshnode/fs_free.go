@@ -13,6 +13,7 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/quantity"
+	"github.com/meshnode/meshnode/internal/base/termtext"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/internal/server/localapi/route"
 	"github.com/meshnode/meshnode/protocol"
@@ -204,7 +205,7 @@ func jobNotes(all []diskUsage, known []api.JobStatus) (notes []string) {
 		}
 		note := fmt.Sprintf("job %s takes %s", job, quantity.FormatBytes(sizes[job]))
 		if at := slices.IndexFunc(known, func(st api.JobStatus) bool { return st.Job == job }); at >= 0 {
-			note += fmt.Sprintf(" (%s, %s)", cmp.Or(render.Printable(known[at].Name), "unnamed"), render.StateWord(known[at]))
+			note += fmt.Sprintf(" (%s, %s)", cmp.Or(termtext.Printable(known[at].Name), "unnamed"), render.StateWord(known[at]))
 		}
 		notes = append(notes, note)
 	}
@@ -216,11 +217,11 @@ func envNotes(all []diskUsage) (notes []string) {
 	for _, r := range all {
 		if r.Envs >= minNoted {
 			notes = append(notes, fmt.Sprintf("%s also caches %s of images and Python packages; to free it: meshnode env rm --all on that node",
-				render.Printable(r.Name), quantity.FormatBytes(r.Envs)))
+				termtext.Printable(r.Name), quantity.FormatBytes(r.Envs)))
 		}
 		if r.StoredEnvs >= minNoted {
 			notes = append(notes, fmt.Sprintf("%s of the CACHES of %s are environments, which gc frees only after: meshnode env rm --all on that node",
-				quantity.FormatBytes(r.StoredEnvs), render.Printable(r.Name)))
+				quantity.FormatBytes(r.StoredEnvs), termtext.Printable(r.Name)))
 		}
 	}
 	return notes

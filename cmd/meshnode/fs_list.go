@@ -8,6 +8,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/meshnode/meshnode/internal/base/quantity"
+	"github.com/meshnode/meshnode/internal/base/termtext"
 	"github.com/meshnode/meshnode/internal/cli/args/pathcheck"
 	"github.com/meshnode/meshnode/internal/cli/treeops"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
@@ -28,7 +30,7 @@ content, including pinned content without a path, as meshnode pins does.`,
 				return pathcheck.Simplify(listNames(x, long))
 			}
 			if len(x.args) > 1 {
-				return x.usagef("--roots takes at most one CID, not %s", render.Count(len(x.args), "argument"))
+				return x.usagef("--roots takes at most one CID, not %s", quantity.Count(len(x.args), "argument"))
 			}
 			return printPins(x)
 		},
@@ -64,7 +66,7 @@ func listNames(x *invocation, long bool) error {
 				return err
 			}
 			if len(args) > 1 && !x.json && !long {
-				fmt.Fprintf(x.out, "%s:\n", render.Printable(info.Path))
+				fmt.Fprintf(x.out, "%s:\n", termtext.Printable(info.Path))
 			}
 		}
 		all = append(all, in...)

@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/meshnode/meshnode/internal/base/quantity"
+	"github.com/meshnode/meshnode/internal/base/termtext"
 	"github.com/meshnode/meshnode/internal/cli/args/flagvalue"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/node"
@@ -39,7 +40,7 @@ func printRows(x *invocation, rows [][]string, err error) error {
 
 // shownName returns name with a suffix that marks directories and links.
 func shownName(name string, i node.FileInfo) string {
-	switch name = render.Printable(name); {
+	switch name = termtext.Printable(name); {
 	case i.Kind == node.KindFolder && name != "/":
 		return name + "/"
 	case i.Kind == node.KindLink:
@@ -122,7 +123,7 @@ func safetyOf(s *node.Segments) string {
 	case s.Copies == 1:
 		return "unreadable if one node is lost"
 	}
-	return "survives the loss of any " + render.Count(s.Copies-1, "node")
+	return "survives the loss of any " + quantity.Count(s.Copies-1, "node")
 }
 
 func newFSStat(a *app) *cobra.Command {
@@ -179,7 +180,7 @@ func newFSTree(a *app) *cobra.Command {
 					return err
 				}
 			}
-			return x.printf("\n%s, %s, %s\n", render.Count(d.directories, "folder"), render.Count(d.files, "file"), quantity.FormatBytes(d.bytes))
+			return x.printf("\n%s, %s, %s\n", quantity.Count(d.directories, "folder"), quantity.Count(d.files, "file"), quantity.FormatBytes(d.bytes))
 		}),
 	})
 }
@@ -278,7 +279,7 @@ func newFSFind(a *app) *cobra.Command {
 				}
 				rightKind := want == "" || i.Kind == want
 				if fits && rightKind && i.Size >= larger {
-					return x.println(render.Printable(i.Path))
+					return x.println(termtext.Printable(i.Path))
 				}
 				return nil
 			})

@@ -13,11 +13,12 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/base/location"
+	"github.com/meshnode/meshnode/internal/base/quantity"
 	"github.com/meshnode/meshnode/internal/base/shellword"
 	"github.com/meshnode/meshnode/internal/cli/args/input"
 	"github.com/meshnode/meshnode/internal/cli/args/pathcheck"
-	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/treeops"
 	"github.com/meshnode/meshnode/internal/cli/ui/progress"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
@@ -68,7 +69,7 @@ if too few nodes have room. A file that does not fit on one node is spread over 
 					return urls.Put(x.ctx, src, dst, o, report, func(done node.Transferred) { addMoved(&all, done) })
 				}
 				if !utf8.ValidString(src) {
-					return clierr.WithHint(fmt.Errorf("the name %q is not valid UTF-8, which the tree requires", src),
+					return cause.WithHint(fmt.Errorf("the name %q is not valid UTF-8, which the tree requires", src),
 						"rename it, or store it with meshnode add, which accepts any name")
 				}
 				o := o
@@ -79,7 +80,7 @@ if too few nodes have room. A file that does not fit on one node is spread over 
 				done, err := x.tree.Put(x.ctx, src, dst, o, report)
 				addMoved(&all, done)
 				if errors.Is(err, fs.ErrExist) {
-					return clierr.WithHint(pathcheck.Simplify(err), "nothing was changed; --force replaces files and resumes an interrupted put")
+					return cause.WithHint(pathcheck.Simplify(err), "nothing was changed; --force replaces files and resumes an interrupted put")
 				}
 				if info, gone := os.Stat(src); err != nil && !errors.Is(err, node.ErrInput) &&
 					gone == nil && info.IsDir() && treeops.IsDir(x.ctx, x.tree, dst) {
@@ -89,7 +90,7 @@ if too few nodes have room. A file that does not fit on one node is spread over 
 			})
 			show.Close()
 			if all.Spread > 0 {
-				noteSpread(render.Count(all.Spread, "file"), all.SegmentCopies, o.Spread, os.Stderr)
+				noteSpread(quantity.Count(all.Spread, "file"), all.SegmentCopies, o.Spread, os.Stderr)
 			}
 			if all.CopiesWanted > 0 {
 				warnFewCopies(all.Copies, all.CopiesWanted, o.Copies, os.Stderr)
@@ -148,7 +149,7 @@ files with the same size and time, so it also resumes an interrupted download.`,
 			to := firstOr(x.args[1:], ".")
 			needsLocalDir := len(found) > 1 && !location.IsRemote(to)
 			if info, err := os.Stat(to); needsLocalDir && (err != nil || !info.IsDir()) {
-				return clierr.WithHint(fmt.Errorf("%s is not a directory, so it cannot take %d matches", to, len(found)),
+				return cause.WithHint(fmt.Errorf("%s is not a directory, so it cannot take %d matches", to, len(found)),
 					"create it first: mkdir -p "+shellword.Path(to))
 			}
 			if err := treeops.CheckCollisions(found, treeops.ListTree(x.ctx, x.tree)); err != nil {

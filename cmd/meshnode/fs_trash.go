@@ -11,8 +11,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/base/quantity"
-	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/ui/progress"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/internal/server/localapi/route"
@@ -53,7 +53,7 @@ func emptiedText(entries []api.TrashEntry) string {
 		files += e.Files
 		size += e.Bytes
 	}
-	return fmt.Sprintf("deleted %s, %s", render.Count(files, "file"), quantity.FormatBytes(size))
+	return fmt.Sprintf("deleted %s, %s", quantity.Count(files, "file"), quantity.FormatBytes(size))
 }
 
 func trashRows(entries []api.TrashEntry, names render.Names) [][]string {
@@ -67,7 +67,7 @@ func trashRows(entries []api.TrashEntry, names render.Names) [][]string {
 			how = "overwritten"
 		}
 		if e.Missing > 0 {
-			how += "; no live node has " + render.Count(e.Missing, "file")
+			how += "; no live node has " + quantity.Count(e.Missing, "file")
 		}
 		when := e.Removed.Local().Format(time.DateTime)
 		rows = append(rows, []string{name, strconv.Itoa(e.Files), quantity.FormatBytes(e.Bytes), when, names.Of(e.By), e.ID, how})
@@ -98,8 +98,8 @@ names those paths and fails. It can then be repeated.`,
 			if err != nil || x.json {
 				return x.printJSON(done, restoreHint(x, o, err))
 			}
-			return x.printf("restored %s, %s and %s, %s\n", render.Count(done.Files, "file"), render.Count(done.Folders, "folder"),
-				render.Count(done.Links, "link"), quantity.FormatBytes(done.Bytes))
+			return x.printf("restored %s, %s and %s, %s\n", quantity.Count(done.Files, "file"), quantity.Count(done.Folders, "folder"),
+				quantity.Count(done.Links, "link"), quantity.FormatBytes(done.Bytes))
 		}),
 	})
 	cmd.Flags().BoolVarP(&o.Force, "force", "f", false, "replace existing files, which then go to the trash")
@@ -110,11 +110,11 @@ names those paths and fails. It can then be repeated.`,
 func restoreHint(x *invocation, o api.RestoreOptions, err error) error {
 	switch {
 	case errors.Is(err, api.ErrNotFound):
-		return clierr.WithHint(err, "any other files are restored; if nodes are offline, repeat this when they are back")
+		return cause.WithHint(err, "any other files are restored; if nodes are offline, repeat this when they are back")
 	case errors.Is(err, fs.ErrNotExist):
-		return clierr.WithHint(err, "what was restored has left the trash; list the rest with: "+x.Command()+" fs trash")
+		return cause.WithHint(err, "what was restored has left the trash; list the rest with: "+x.Command()+" fs trash")
 	case (errors.Is(err, fs.ErrExist) || errors.Is(err, api.ErrNotFolder)) && !o.Force:
-		return clierr.WithHint(err, "add --force to replace those files, which then go to the trash")
+		return cause.WithHint(err, "add --force to replace those files, which then go to the trash")
 	}
 	return err
 }

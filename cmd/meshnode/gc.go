@@ -6,9 +6,9 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/base/quantity"
 	"github.com/meshnode/meshnode/internal/cli/args/flagvalue"
-	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/internal/server/localapi/route"
 )
@@ -33,7 +33,7 @@ found it unreferenced. meshnode df shows what is kept.`,
 			if o.DryRun {
 				verb = "would remove"
 			}
-			fmt.Fprintf(x.out, "%s %s, %s; %d kept", verb, render.Count(int(done.Blocks), "block"), quantity.FormatBytes(done.Bytes), done.Kept)
+			fmt.Fprintf(x.out, "%s %s, %s; %d kept", verb, quantity.Count(int(done.Blocks), "block"), quantity.FormatBytes(done.Bytes), done.Kept)
 			if done.Waiting > 0 {
 				fmt.Fprintf(x.out, ", including %d unreferenced that a later collection removes (--all removes them now)", done.Waiting)
 			}
@@ -75,14 +75,14 @@ The exit status is 1 if no live node could supply a damaged block.`,
 			if x.json {
 				err = render.JSON(x.out, done)
 			} else {
-				_, err = fmt.Fprintf(x.out, "read %s, %s: %d damaged, %d repaired\n", render.Count(int(done.Blocks), "block"),
+				_, err = fmt.Fprintf(x.out, "read %s, %s: %d damaged, %d repaired\n", quantity.Count(int(done.Blocks), "block"),
 					quantity.FormatBytes(done.Bytes), len(done.Damaged), len(done.Repaired))
 			}
 			if lost := len(done.Damaged) - len(done.Repaired); err == nil && lost > 0 {
 				for _, id := range done.Damaged {
 					fmt.Fprintln(os.Stderr, "damaged:", id)
 				}
-				return clierr.WithHint(fmt.Errorf("%s could not be fetched from another node", render.Count(lost, "damaged block")),
+				return cause.WithHint(fmt.Errorf("%s could not be fetched from another node", quantity.Count(lost, "damaged block")),
 					"check whether the nodes that hold them are offline, and check this machine's disk")
 			}
 			return err

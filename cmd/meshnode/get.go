@@ -10,12 +10,11 @@ import (
 
 	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/base/location"
+	"github.com/meshnode/meshnode/internal/base/termtext"
 	"github.com/meshnode/meshnode/internal/cli/args/input"
 	"github.com/meshnode/meshnode/internal/cli/args/resolve"
-	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/treeops"
 	"github.com/meshnode/meshnode/internal/cli/ui/progress"
-	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/internal/server/localapi"
 	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/protocol"
@@ -45,10 +44,10 @@ func newCat(a *app) *cobra.Command {
 			}
 			err = x.node.Cat(x.ctx, id, x.out)
 			if errors.Is(err, cause.ErrDirectoryCID) {
-				return clierr.WithHint(fmt.Errorf("%s is a folder, not a file", id), "download it with: "+x.Command()+" get "+id.String()+" -o PATH")
+				return cause.WithHint(fmt.Errorf("%s is a folder, not a file", id), "download it with: "+x.Command()+" get "+id.String()+" -o PATH")
 			}
 			if err != nil && id.Codec() == protocol.CodecDagCBOR {
-				return clierr.WithHint(err, "if it is a job, print its result with: "+x.Command()+" job result "+id.String())
+				return cause.WithHint(err, "if it is a job, print its result with: "+x.Command()+" job result "+id.String())
 			}
 			return err
 		},
@@ -119,7 +118,7 @@ func getNamed(x *invocation, tree, cat *cobra.Command, out string) error {
 		return cat.RunE(x.cmd, x.args)
 	}
 	if len(x.args) > 1 {
-		return x.usagef("two destinations, %s and %s: name only one", render.Printable(x.args[1]), render.Printable(out))
+		return x.usagef("two destinations, %s and %s: name only one", termtext.Printable(x.args[1]), termtext.Printable(out))
 	}
 	if err := x.checkNew(out); err != nil {
 		return err

@@ -11,9 +11,9 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/cli/args/flagvalue"
 	"github.com/meshnode/meshnode/internal/cli/args/resolve"
-	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/internal/server/localapi/route"
 	"github.com/meshnode/meshnode/node"
@@ -161,7 +161,7 @@ token itself. Nodes that have already joined remain members (see meshnode member
 			}
 			id, err := resolve.Invitation(x.args[0], all)
 			if err != nil {
-				return clierr.WithHint(err, "list them with: "+x.Command()+" invite ls; only the node that created a token can revoke it")
+				return cause.WithHint(err, "list them with: "+x.Command()+" invite ls; only the node that created a token can revoke it")
 			}
 			got, err := route.Revoke.Call(x.ctx, x.node, route.Removal{ID: id})
 			if err != nil {

@@ -10,6 +10,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/meshnode/meshnode/internal/base/cause"
+	"github.com/meshnode/meshnode/internal/base/termtext"
 	"github.com/meshnode/meshnode/internal/cli/args/flagvalue"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/node/config"
@@ -49,7 +51,7 @@ func remoteStart() *cobra.Command {
 func explainInviteFlag(cmd *cobra.Command, err error) error {
 	name, unknown := strings.CutPrefix(flagvalue.Unknown(err), "--")
 	if unknown && cmd.Flags().Lookup("ssh") != nil && remoteStart().Flags().Lookup(name) != nil {
-		return clierr.WithHint(clierr.Usage(cmd, err), "flags for the new node go after --, as in: meshnode invite --ssh USER@HOST -- --"+name)
+		return cause.WithHint(clierr.Usage(cmd, err), "flags for the new node go after --, as in: meshnode invite --ssh USER@HOST -- --"+name)
 	}
 	return clierr.Usage(cmd, flagvalue.Explain(cmd, err))
 }
@@ -123,7 +125,7 @@ func (o *sshOptions) run(x *invocation, invite node.InviteOptions) error {
 	case err != nil:
 		return err
 	case remote.ID == st.ID.String():
-		return clierr.WithHint(fmt.Errorf("the node on %s is this one", o.Destination), "name another machine, or start a second node with --remote-dir DIR")
+		return cause.WithHint(fmt.Errorf("the node on %s is this one", o.Destination), "name another machine, or start a second node with --remote-dir DIR")
 	case x.json:
 		return render.JSON(x.out, remote)
 	}
@@ -131,7 +133,7 @@ func (o *sshOptions) run(x *invocation, invite node.InviteOptions) error {
 	if !remote.Started {
 		text = "is already running in this mesh; to change its flags or upgrade it, stop it and repeat this command"
 	}
-	return x.printf("%s %s\nits program is ~/%s on %s\n", render.Printable(remote.Name), text, provision.InstallPath, o.Destination)
+	return x.printf("%s %s\nits program is ~/%s on %s\n", termtext.Printable(remote.Name), text, provision.InstallPath, o.Destination)
 }
 
 // revokeUnused revokes a token unless a node has joined with it. It stays unused if the start fails,

@@ -12,9 +12,9 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/spf13/cobra"
 
+	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/base/quantity"
 	"github.com/meshnode/meshnode/internal/cli/args/resolve"
-	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/ui/advice"
 	"github.com/meshnode/meshnode/internal/cli/ui/progress"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
@@ -105,7 +105,7 @@ or give it a path to protect it from garbage collection.`,
 				case x.json:
 					return render.JSONLine(x.out, p)
 				}
-				return x.printf("%s: %s, %s\n", p.CID, render.Count(p.Blocks, "block"), quantity.FormatBytes(p.Bytes))
+				return x.printf("%s: %s, %s\n", p.CID, quantity.Count(p.Blocks, "block"), quantity.FormatBytes(p.Bytes))
 			})
 		},
 	})
@@ -157,7 +157,7 @@ SHA2-256, as produced by ipfs add --cid-version=1.`,
 		json:    true,
 		run: func(x *invocation) (err error) {
 			if o.CID, err = resolve.CID(x.args[0]); errors.Is(err, protocol.ErrCID) {
-				return clierr.WithHint(err, advice.ForeignContent)
+				return cause.WithHint(err, advice.ForeignContent)
 			} else if err != nil {
 				return err
 			}

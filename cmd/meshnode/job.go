@@ -11,6 +11,8 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/cause"
+	"github.com/meshnode/meshnode/internal/base/quantity"
+	"github.com/meshnode/meshnode/internal/base/termtext"
 	"github.com/meshnode/meshnode/internal/cli/args/resolve"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/jobs/receive"
@@ -62,7 +64,7 @@ or each failed. Ctrl-C stops waiting and leaves the job running.`,
 				err = advice.CommandsError(st)
 			}
 			if errors.As(err, new(*clierr.SignalError)) {
-				return clierr.WithHint(err, "the job is still running; wait again with: "+x.Command()+" job wait "+job.String())
+				return cause.WithHint(err, "the job is still running; wait again with: "+x.Command()+" job wait "+job.String())
 			}
 			if x.json && st.Job.Defined() {
 				return errors.Join(err, render.JSON(x.out, st))
@@ -190,9 +192,9 @@ func cancelJob(x *invocation, text string, job protocol.CID, task string) (err e
 	}
 	switch {
 	case errors.Is(err, node.ErrEnded):
-		return clierr.WithHint(err, "see how it ended with: "+x.Command()+" job status "+job.String())
+		return cause.WithHint(err, "see how it ended with: "+x.Command()+" job status "+job.String())
 	case err == nil && len(x.args) > 1:
-		fmt.Fprintln(os.Stderr, "cancelled", render.Printable(text))
+		fmt.Fprintln(os.Stderr, "cancelled", termtext.Printable(text))
 	case err == nil:
 		fmt.Fprintln(os.Stderr, "cancelled")
 	}
@@ -240,7 +242,7 @@ means that member's. On a terminal, you are asked first; MEMBER/NAME avoids the 
 				removed, err := route.RemoveJob.Call(x.ctx, x.node, job)
 				if errors.Is(err, node.ErrNotFinished) {
 					err = cause.Reword(err, fmt.Sprintf("job %s has not ended, so it cannot be removed", job))
-					return clierr.WithHint(err, "cancel it first with: "+x.Command()+" job cancel "+job.String())
+					return cause.WithHint(err, "cancel it first with: "+x.Command()+" job cancel "+job.String())
 				} else if err == nil {
 					all, unconfirmed = append(all, removed), max(unconfirmed, removed.Unconfirmed)
 				}
@@ -253,12 +255,12 @@ means that member's. On a terminal, you are asked first; MEMBER/NAME avoids the 
 				return errors.Join(failed, render.JSON(x.out, all))
 			}
 			if len(all) > 0 {
-				fmt.Fprintf(os.Stderr, "removed %s\n", render.Count(len(all), "job"))
+				fmt.Fprintf(os.Stderr, "removed %s\n", quantity.Count(len(all), "job"))
 				fmt.Fprintf(os.Stderr, "each node frees the space by itself, or at once with: %s gc --all\n", x.Command())
 			}
 			if unconfirmed > 0 {
 				fmt.Fprintf(os.Stderr, "%s did not confirm; a node that is offline or runs an older "+
-					"release frees its copies when it is back or updated\n", render.Count(unconfirmed, "node"))
+					"release frees its copies when it is back or updated\n", quantity.Count(unconfirmed, "node"))
 			}
 			return failed
 		},

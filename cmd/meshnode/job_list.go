@@ -13,6 +13,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/base/quantity"
+	"github.com/meshnode/meshnode/internal/base/termtext"
 	"github.com/meshnode/meshnode/internal/cli/frontend/starttime"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/internal/core/job/jobquery"
@@ -124,7 +126,7 @@ func ownerNames(x *invocation, jobs []node.JobStatus) render.Names {
 	members, _ := route.Members.Call(x.ctx, x.node, route.None{}) // without them, the list shows IDs
 	for _, m := range members {
 		if m.Removed != nil && m.Removed.Name != "" {
-			names[m.ID] = render.Printable(m.Removed.Name) + " (removed)"
+			names[m.ID] = termtext.Printable(m.Removed.Name) + " (removed)"
 		}
 	}
 	return names
@@ -134,7 +136,7 @@ func ownerNames(x *invocation, jobs []node.JobStatus) render.Names {
 func noteMissingJobs(x *invocation, list node.JobList, open int) {
 	switch {
 	case open > 0:
-		fmt.Fprintf(x.stderr, "There are older jobs, including %s. List all with: %s job ls --all\n", render.Count(open, "open job"), x.Command())
+		fmt.Fprintf(x.stderr, "There are older jobs, including %s. List all with: %s job ls --all\n", quantity.Count(open, "open job"), x.Command())
 	case list.Older > 0 && !list.Cut && !x.json:
 		fmt.Fprintf(x.stderr, "There are older jobs. List all with: %s job ls --all\n", x.Command())
 	}
@@ -151,7 +153,7 @@ func uncovered(list node.JobList) string {
 	var parts []string
 	add := func(count int, noun, state string) {
 		if count > 0 {
-			parts = append(parts, render.Count(count, noun)+state)
+			parts = append(parts, quantity.Count(count, noun)+state)
 		}
 	}
 	add(list.Offline, "member", " offline")

@@ -11,7 +11,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/base/lifetime"
+	"github.com/meshnode/meshnode/internal/base/termtext"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/jobs/enter"
 	"github.com/meshnode/meshnode/internal/cli/ui/notice"
@@ -128,7 +130,7 @@ func printLogs(ctx context.Context, c *localapi.Client, job protocol.CID, p logP
 	case p.task != "" && !p.failed:
 		return fmt.Errorf("task %s has no finished run", p.task)
 	case ended && st.Executions == 0 && st.Error != "":
-		note = "the job ended before a task had finished: " + render.Printable(st.Error)
+		note = "the job ended before a task had finished: " + termtext.Printable(st.Error)
 	case len(st.Silent) > 0 && !p.failed:
 		note = "no task has finished, and the log of a running one is on a node that is silent; see: meshnode job status " + job.String()
 	case discarded > 0:
@@ -156,7 +158,7 @@ func (p logPrinter) wants(task, stage string) bool {
 
 // heading names a run. Its worker is the node of the first rank.
 func (p logPrinter) heading(task, stage, worker string) string {
-	subject := fmt.Sprintf("== task %s (%s)", task, render.Printable(stage))
+	subject := fmt.Sprintf("== task %s (%s)", task, termtext.Printable(stage))
 	if p.omitsTasks {
 		subject = "== run"
 	}
@@ -183,9 +185,9 @@ func (p logPrinter) print(e node.LogEntry) error {
 	case e.Running:
 		head = run + ", running"
 	case e.Failed != "":
-		head += ", failed: " + render.Printable(e.Failed)
+		head += ", failed: " + termtext.Printable(e.Failed)
 	case e.Interrupted != "":
-		head += ", interrupted: " + render.Printable(e.Interrupted)
+		head += ", interrupted: " + termtext.Printable(e.Interrupted)
 	}
 	if _, err := fmt.Fprintln(p.w, head); err != nil {
 		return err
@@ -224,7 +226,7 @@ func followLogs(ctx context.Context, c *localapi.Client, job protocol.CID, p log
 		}
 		by := head
 		if part.Ended && part.Failed != "" {
-			head += ", failed: " + render.Printable(part.Failed)
+			head += ", failed: " + termtext.Printable(part.Failed)
 		}
 		if head != last && (part.Text != "" || part.Failed != "") {
 			if _, err := fmt.Fprintln(p.w, head); err != nil {
@@ -236,7 +238,7 @@ func followLogs(ctx context.Context, c *localapi.Client, job protocol.CID, p log
 	})
 	stop()
 	if errors.As(err, new(*clierr.SignalError)) || errors.As(context.Cause(ctx), new(*clierr.SignalError)) {
-		return clierr.WithHint(err, "the job is still running; cancel it with: meshnode job cancel "+job.String())
+		return cause.WithHint(err, "the job is still running; cancel it with: meshnode job cancel "+job.String())
 	}
 	if err != nil {
 		return err

@@ -7,8 +7,8 @@ import (
 	"os"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/cli/args/resolve"
-	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/jobs/submit"
 	"github.com/meshnode/meshnode/internal/cli/ui/advice"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
@@ -80,24 +80,24 @@ func (x *invocation) confirmOthersJob(verb, text string, found api.ResolvedJob) 
 	if render.Confirm(x.ctx, x.in, os.Stderr, fmt.Sprintf("%s another member's job %q?", verb, text)) {
 		return nil
 	}
-	return clierr.WithHint(fmt.Errorf("did not %s another member's job %q", verb, text),
+	return cause.WithHint(fmt.Errorf("did not %s another member's job %q", verb, text),
 		"to do so without a question, name it as MEMBER/NAME, or by its ID")
 }
 
 // nameJobsInHint makes an error's hint call jobs by their names. A hint for another node keeps their IDs.
 func (x *invocation) nameJobsInHint(err error) error {
-	given, hasHint := errors.AsType[*clierr.HintError](err)
+	given, hasHint := errors.AsType[*cause.HintError](err)
 	if !hasHint || given.Remote || x.ownNode != nil {
 		return err
 	}
-	return clierr.WithHint(err, resolve.WithJobNames(x.ctx, x.node, given.Hint))
+	return cause.WithHint(err, resolve.WithJobNames(x.ctx, x.node, given.Hint))
 }
 
 // findJob resolves a job's name or ID.
 func (x *invocation) findJob(text string, use api.JobUse) (api.ResolvedJob, error) {
 	found, err := resolve.FindJob(x.ctx, x.node, text, use, os.Stderr)
 	if err != nil {
-		return api.ResolvedJob{}, clierr.WithHint(err, "list the jobs with: "+x.Command()+" job ls")
+		return api.ResolvedJob{}, cause.WithHint(err, "list the jobs with: "+x.Command()+" job ls")
 	}
 	return found, nil
 }

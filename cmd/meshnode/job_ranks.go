@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/meshnode/meshnode/internal/base/termtext"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/internal/core/task/shellcmd"
 	"github.com/meshnode/meshnode/internal/server/localapi"
@@ -23,12 +24,12 @@ func rankFacts(st node.JobStatus, known render.Names) [][]string {
 	for _, a := range st.Attempts {
 		task := ""
 		if st.Parts > 1 {
-			task = "task " + render.Printable(a.Task) + ": "
+			task = "task " + termtext.Printable(a.Task) + ": "
 		}
 		for _, r := range a.Ranks {
-			text := task + render.Printable(string(r.State)) + " on " + known.Short(r.Node)
+			text := task + termtext.Printable(string(r.State)) + " on " + known.Short(r.Node)
 			if r.Host != "" {
-				text += ", as " + render.Printable(r.Host)
+				text += ", as " + termtext.Printable(r.Host)
 			}
 			rows.Add("rank "+strconv.Itoa(r.Rank), text)
 		}

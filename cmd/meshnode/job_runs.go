@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/base/quantity"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/internal/server/localapi/route"
 	"github.com/meshnode/meshnode/protocol"
@@ -98,7 +99,7 @@ func listScheduledRuns(x *invocation, st api.JobStatus) error {
 
 	if past := st.Schedule.Dropped; past.Before > 0 {
 		fmt.Fprintf(x.stderr, "Dropped %s: %d succeeded, %d failed, %d skipped.\n",
-			render.Count(past.Before, "earlier run"), past.Ended-past.Failed, past.Failed, past.Before-past.Ended)
+			quantity.Count(past.Before, "earlier run"), past.Ended-past.Failed, past.Failed, past.Before-past.Ended)
 	}
 	if !st.Schedule.Next.IsZero() {
 		defer fmt.Fprintf(x.stderr, "The next run is at %s.\n", render.Time(&st.Schedule.Next))

@@ -12,8 +12,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/base/cause"
+	"github.com/meshnode/meshnode/internal/base/quantity"
+	"github.com/meshnode/meshnode/internal/base/termtext"
 	"github.com/meshnode/meshnode/internal/cli/args/flagvalue"
-	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/jobs/result"
 	"github.com/meshnode/meshnode/internal/cli/ui/explain"
 	"github.com/meshnode/meshnode/internal/cli/ui/notice"
@@ -143,7 +145,7 @@ func jobFacts(st node.JobStatus, d render.Description, known render.Names) [][]s
 		rows.Add("old members", strings.Join(render.Map(st.Outdated, known.Short), ", ")+": cannot coordinate or run this job; update meshnode there")
 	}
 	if st.Preempted > 0 {
-		rows.Add("preempted", render.Count(st.Preempted, "run")+" gave way to other work")
+		rows.Add("preempted", quantity.Count(st.Preempted, "run")+" gave way to other work")
 		rows.Add("preempted by", st.PreemptedBy.String())
 	}
 	if st.TakenOver {
@@ -162,7 +164,7 @@ func jobFacts(st node.JobStatus, d render.Description, known render.Names) [][]s
 	}
 	for _, s := range st.Sessions {
 		rows.Add("session", fmt.Sprintf("%s: %s in task %s, since %s",
-			known.Of(s.Member), render.Printable(string(s.Kind)), render.Printable(s.Task), render.Time(&s.Since)))
+			known.Of(s.Member), termtext.Printable(string(s.Kind)), termtext.Printable(s.Task), render.Time(&s.Since)))
 	}
 	for i, id := range st.Stewards {
 		rows.Add("steward "+strconv.Itoa(i), known.Of(id))
@@ -171,7 +173,7 @@ func jobFacts(st node.JobStatus, d render.Description, known render.Names) [][]s
 		return rows
 	}
 	for _, id := range render.ByCount(st.Workers) {
-		rows.Add("worker", known.Of(id)+": "+render.Count(st.Workers[id], "task"))
+		rows.Add("worker", known.Of(id)+": "+quantity.Count(st.Workers[id], "task"))
 	}
 	return rows
 }
@@ -191,7 +193,7 @@ func copiesText(st node.JobStatus) string {
 		text += "; the job depends on its submitter until its inputs are copied"
 	}
 	if st.CommitError != "" {
-		text += ", which has failed so far: " + render.Printable(st.CommitError)
+		text += ", which has failed so far: " + termtext.Printable(st.CommitError)
 	}
 	return text
 }
@@ -214,11 +216,11 @@ func policyFacts(st node.JobStatus, d render.Description, known render.Names) []
 	}
 	rows.Add("verification", render.Verification(st.Policy))
 	rows.Add("mode", string(st.Mode))
-	rows.Add("image", render.Printable(st.Image.Reference))
+	rows.Add("image", termtext.Printable(st.Image.Reference))
 	rows.Add("digest", st.Image.Digest)
 	rows.Add("requires", (*flagvalue.Requirement)(&st.Require).String())
 	for _, m := range st.Require.Mounts {
-		rows.Add("mount", render.Printable(m.String()))
+		rows.Add("mount", termtext.Printable(m.String()))
 	}
 	if limit := st.Policy.TimeLimit; limit > 0 {
 		rows.Add("time limit", render.Duration(limit)+" for each task, with its grace period and retries")
@@ -265,9 +267,9 @@ func printCounters(w io.Writer, all []node.Counter) error {
 	}
 	for i, c := range all {
 		if i == 0 || all[i-1].Group != c.Group {
-			fmt.Fprintf(w, "\t%s\n", render.Printable(c.Group))
+			fmt.Fprintf(w, "\t%s\n", termtext.Printable(c.Group))
 		}
-		if _, err := fmt.Fprintf(w, "\t\t%s=%d\n", render.Printable(c.Name), c.Value); err != nil {
+		if _, err := fmt.Fprintf(w, "\t\t%s=%d\n", termtext.Printable(c.Name), c.Value); err != nil {
 			return err
 		}
 	}
@@ -292,7 +294,7 @@ such as 0/17 or map/17, or an index of an array.`,
 			}
 			e, err := x.node.Explain(x.ctx, job, task)
 			if errors.Is(err, node.ErrUnknownTask) {
-				return clierr.WithHint(err, "see the job's stages with: "+x.Command()+" job explain "+job.String())
+				return cause.WithHint(err, "see the job's stages with: "+x.Command()+" job explain "+job.String())
 			}
 			if err != nil || x.json {
 				return x.printJSON(e, err)

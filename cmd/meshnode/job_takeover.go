@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/meshnode/meshnode/internal/base/cause"
-	"github.com/meshnode/meshnode/internal/cli/clierr"
+	"github.com/meshnode/meshnode/internal/base/termtext"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/internal/server/localapi/route"
 	"github.com/meshnode/meshnode/node"
@@ -36,7 +36,7 @@ is 1.`,
 					return explainTakeOver(x, text, job, err)
 				}
 				taken = append(taken, route.SubmitReply{Job: job})
-				fmt.Fprintf(x.stderr, "took over %s; if a stationary node has it too, it runs twice\n", render.Printable(text))
+				fmt.Fprintf(x.stderr, "took over %s; if a stationary node has it too, it runs twice\n", termtext.Printable(text))
 				return nil
 			})
 			if x.json && x.ctx.Err() == nil {
@@ -51,14 +51,14 @@ is 1.`,
 func explainTakeOver(x *invocation, text string, job protocol.CID, err error) error {
 	status := x.Command() + " job status " + job.String()
 	reason := strings.TrimPrefix(err.Error(), node.ErrInput.Error()+": ")
-	refusal := cause.Reword(err, fmt.Sprintf("cannot take over %s: %s", render.Printable(text), reason))
+	refusal := cause.Reword(err, fmt.Sprintf("cannot take over %s: %s", termtext.Printable(text), reason))
 	switch {
 	case errors.Is(err, node.ErrEnded):
-		return clierr.WithHint(refusal, "see how it ended with: "+status)
+		return cause.WithHint(refusal, "see how it ended with: "+status)
 	case errors.Is(err, node.ErrInput):
-		return clierr.WithHint(refusal, "see what the job does or waits for with: "+status)
+		return cause.WithHint(refusal, "see what the job does or waits for with: "+status)
 	case errors.Is(err, node.ErrUnknownJob):
-		return clierr.WithHint(refusal, "list the jobs within reach with: "+x.Command()+" job ls")
+		return cause.WithHint(refusal, "list the jobs within reach with: "+x.Command()+" job ls")
 	}
 	return err
 }

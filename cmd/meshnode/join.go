@@ -12,12 +12,12 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/base/quantity"
+	"github.com/meshnode/meshnode/internal/base/shellword"
 	"github.com/meshnode/meshnode/internal/cli/args/input"
-	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/frontend/csvcmd"
 	"github.com/meshnode/meshnode/internal/cli/frontend/flow"
-	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/internal/core/task/ops"
 	"github.com/meshnode/meshnode/internal/core/task/shuffle"
 	"github.com/meshnode/meshnode/internal/server/localapi"
@@ -100,7 +100,7 @@ var rowForm = regexp.MustCompile(`^(auto|(0|[12]\.[0-9]+)([, ](0|[12]\.[0-9]+))*
 func (o *joinOptions) parse(x *invocation) error {
 	if o.inputs = x.args; len(o.inputs) != 2 {
 		err := fmt.Errorf("join reads two files, not %d", len(o.inputs))
-		return clierr.WithHint(err, "to add this machine to a mesh: meshnode start --join TOKEN")
+		return cause.WithHint(err, "to add this machine to a mesh: meshnode start --join TOKEN")
 	}
 	if x.changed("field") {
 		if x.changed("first-field") || x.changed("second-field") {
@@ -126,8 +126,8 @@ func (o *joinOptions) parse(x *invocation) error {
 	case strings.Contains(o.empty, "\n"):
 		return errors.New("the argument of -e must not contain a newline")
 	case rowForm.MatchString(o.Out.Path):
-		return clierr.WithHint(fmt.Errorf("-o names the output file here, but %q looks like a list of fields", o.Out.Path),
-			"to select fields: --form "+render.ShellQuote(o.Out.Path)+"; for a file of that name: -o "+render.ShellQuote("./"+o.Out.Path))
+		return cause.WithHint(fmt.Errorf("-o names the output file here, but %q looks like a list of fields", o.Out.Path),
+			"to select fields: --form "+shellword.Quote(o.Out.Path)+"; for a file of that name: -o "+shellword.Quote("./"+o.Out.Path))
 	case o.inputs[0] == input.Stdin && o.inputs[1] == input.Stdin:
 		return errors.New("standard input is named twice, but can be read only once")
 	}
@@ -196,7 +196,7 @@ func (o *joinOptions) plan(x *invocation) error {
 			return err
 		}
 		if o.Spec.Split > 0 && bytes/o.Spec.Split > protocol.MaxInputs/2 {
-			return clierr.WithHint(fmt.Errorf("--split %d makes too many splits of %s", o.Spec.Split, quantity.FormatBytes(bytes)),
+			return cause.WithHint(fmt.Errorf("--split %d makes too many splits of %s", o.Spec.Split, quantity.FormatBytes(bytes)),
 				"omit --split to choose a size automatically")
 		}
 		all += bytes
@@ -236,7 +236,7 @@ func (o *joinOptions) stages(ctx context.Context, c *localapi.Client, j flow.Joi
 func checkBroadcast(j flow.Joining, note io.Writer) error {
 	file, bytes := j.Table()+1, j.Sides[j.Table()].Bytes
 	if bytes > shuffle.DefaultMemory {
-		return clierr.WithHint(fmt.Errorf("--broadcast would send file %d to every task, but it has %s and the limit is %s",
+		return cause.WithHint(fmt.Errorf("--broadcast would send file %d to every task, but it has %s and the limit is %s",
 			file, quantity.FormatBytes(bytes), quantity.FormatBytes(shuffle.DefaultMemory)),
 			"omit --broadcast")
 	}

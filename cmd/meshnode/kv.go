@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/meshnode/meshnode/internal/base/disk"
+	"github.com/meshnode/meshnode/internal/base/termtext"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/protocol"
@@ -122,7 +123,7 @@ func newKVList(a *app) *cobra.Command {
 			}
 			if keys {
 				for _, v := range all {
-					fmt.Fprintln(x.out, render.Printable(v.Key))
+					fmt.Fprintln(x.out, termtext.Printable(v.Key))
 				}
 				return nil
 			}
@@ -156,7 +157,7 @@ skip values that are replaced quickly, but never the latest one.`,
 				if !v.Deleted {
 					value = string(v.Value)
 				}
-				return x.printf("%s\t%s\n", render.Printable(v.Key), render.Printable(value))
+				return x.printf("%s\t%s\n", termtext.Printable(v.Key), termtext.Printable(value))
 			})
 		},
 	})

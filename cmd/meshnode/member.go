@@ -11,8 +11,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/base/cause"
+	"github.com/meshnode/meshnode/internal/base/shellword"
 	"github.com/meshnode/meshnode/internal/cli/args/resolve"
-	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/internal/core/job/jobquery"
 	"github.com/meshnode/meshnode/internal/server/localapi/route"
@@ -126,7 +127,7 @@ meshnode member remove laptop --compromised --with-invited`,
 			}
 			running := got.JobsError != "" || slices.ContainsFunc(got.Jobs, func(j api.OrphanedJob) bool { return !j.Canceled })
 			if err == nil && o.Compromised && running {
-				return clierr.WithHint(errors.New("the member was removed, but some of its jobs may still be running"),
+				return cause.WithHint(errors.New("the member was removed, but some of its jobs may still be running"),
 					"find them with: "+x.Command()+" job ls")
 			}
 			return err
@@ -144,7 +145,7 @@ func findMember(x *invocation, text string, known render.Names) (peer.ID, error)
 	}
 	id, err := resolve.Member(text, all, known)
 	if err != nil {
-		return "", clierr.WithHint(err, "list the members with: "+x.Command()+" member ls")
+		return "", cause.WithHint(err, "list the members with: "+x.Command()+" member ls")
 	}
 	return id, nil
 }
@@ -216,7 +217,7 @@ func takeoverText(x *invocation, orphans []api.OrphanedJob) (text string) {
 		if goesOn[st.Job] && st.Kind().Traits().Replicas {
 			name := render.ShortID(st.Submitter) + "/" + st.Name
 			text += fmt.Sprintf("to take over its service %q, run: %s submit --update --name %s FLAGS SCRIPT\n",
-				st.Name, x.Command(), render.ShellQuote(name))
+				st.Name, x.Command(), shellword.Quote(name))
 		}
 	}
 	return text

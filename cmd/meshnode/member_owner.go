@@ -6,7 +6,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/spf13/cobra"
 
-	"github.com/meshnode/meshnode/internal/cli/clierr"
+	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/internal/server/localapi/route"
 	"github.com/meshnode/meshnode/node"
@@ -35,7 +35,7 @@ meshnode member accept desktop`,
 				return err
 			}
 			if self.Person != "" && self.Person != x.args[0] && !leave {
-				return clierr.WithHint(fmt.Errorf("this node belongs to %s, and that person would lose it and its jobs at once", self.Person),
+				return cause.WithHint(fmt.Errorf("this node belongs to %s, and that person would lose it and its jobs at once", self.Person),
 					"to give it to "+x.args[0]+" anyway, add --leave")
 			}
 

@@ -8,9 +8,9 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/base/shellword"
 	"github.com/meshnode/meshnode/internal/cli/args/flagvalue"
-	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/ui/advice"
 	"github.com/meshnode/meshnode/internal/compat/webdav"
 	"github.com/meshnode/meshnode/internal/feature/tree/mount"
@@ -79,13 +79,13 @@ func runMount(x *invocation, files *treefs.FS, o *filesOptions) error {
 	}})
 	switch {
 	case errors.Is(err, mount.ErrUnsupported):
-		return clierr.WithHint(err, "run: meshnode webdav")
+		return cause.WithHint(err, "run: meshnode webdav")
 	case errors.Is(err, mount.ErrNoHelper):
-		return clierr.WithHint(err, "install it (on Debian and Ubuntu: apt install fuse3), or run: meshnode webdav")
+		return cause.WithHint(err, "install it (on Debian and Ubuntu: apt install fuse3), or run: meshnode webdav")
 	case errors.Is(err, mount.ErrNoFUSE):
-		return clierr.WithHint(err, "load the fuse module, or give the container /dev/fuse; or run: meshnode webdav")
+		return cause.WithHint(err, "load the fuse module, or give the container /dev/fuse; or run: meshnode webdav")
 	case errors.Is(err, mount.ErrMountpoint):
-		return clierr.WithHint(err, "use an empty directory: mkdir -p "+shellword.Path(dir))
+		return cause.WithHint(err, "use an empty directory: mkdir -p "+shellword.Path(dir))
 	}
 	return err
 }

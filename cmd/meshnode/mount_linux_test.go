@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/meshnode/meshnode/internal/cli/clierr"
+	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/feature/tree/mount"
 	"github.com/meshnode/meshnode/internal/feature/tree/treefs"
 	"github.com/meshnode/meshnode/internal/feature/tree/treefs/treefstest"
@@ -65,7 +65,7 @@ func TestMountCommand(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(dir, "in the way"), nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	var hint *clierr.HintError
+	var hint *cause.HintError
 	if err := ready(t, run, func(string) {}); !errors.Is(err, mount.ErrMountpoint) || !errors.As(err, &hint) {
 		t.Errorf("on a folder that is not empty: %v", err)
 	}

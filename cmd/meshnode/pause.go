@@ -9,7 +9,6 @@ import (
 
 	"github.com/meshnode/meshnode/internal/base/lifetime"
 	"github.com/meshnode/meshnode/internal/base/quantity"
-	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/internal/server/localapi"
 	"github.com/meshnode/meshnode/internal/server/localapi/route"
 	"github.com/meshnode/meshnode/node"
@@ -53,7 +52,7 @@ end.`,
 			text := pauseText(st)
 			if st.Paused != nil && st.Running > 0 {
 				text += fmt.Sprintf("\nstill running: %s, such as --once commands or Python processes; to end them, run: %s stop",
-					render.Count(st.Running, "task"), x.Command())
+					quantity.Count(st.Running, "task"), x.Command())
 			}
 			return x.println(text)
 		},

@@ -12,6 +12,7 @@ import (
 
 	"github.com/meshnode/meshnode/internal/base/fanout"
 	"github.com/meshnode/meshnode/internal/base/quantity"
+	"github.com/meshnode/meshnode/internal/base/termtext"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/internal/server/localapi"
 	"github.com/meshnode/meshnode/internal/server/localapi/route"
@@ -161,7 +162,7 @@ func stores(p node.Peer) string {
 	if p.Blocks == 0 {
 		return "-"
 	}
-	return render.Count(int(p.Blocks), "block") + ", " + quantity.FormatBytes(p.Bytes)
+	return quantity.Count(int(p.Blocks), "block") + ", " + quantity.FormatBytes(p.Bytes)
 }
 
 func address(p node.Peer) string {
@@ -178,7 +179,7 @@ func resourceUse(p node.Peer) string {
 		parts = append(parts, "gpu="+render.GPUs(p))
 	}
 	for _, r := range p.Resources {
-		parts = append(parts, fmt.Sprintf("%s=%d/%d", render.Printable(r.Name), r.Used, r.Total))
+		parts = append(parts, fmt.Sprintf("%s=%d/%d", termtext.Printable(r.Name), r.Used, r.Total))
 	}
 	return render.OrDash(strings.Join(parts, ","))
 }
@@ -203,7 +204,7 @@ started with a valid token (meshnode invite).`,
 			for _, err := range errs {
 				fmt.Fprintf(x.stderr, "meshnode: %v\n", err)
 			}
-			return x.printf("reached %s; list the nodes with: %s peer ls\n", render.Count(reached, "member"), x.Command())
+			return x.printf("reached %s; list the nodes with: %s peer ls\n", quantity.Count(reached, "member"), x.Command())
 		},
 	})
 }

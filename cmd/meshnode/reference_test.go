@@ -16,6 +16,7 @@ import (
 
 	"github.com/meshnode/meshnode/internal/cli/node/config"
 	"github.com/meshnode/meshnode/internal/cli/ui/help"
+	"github.com/meshnode/meshnode/internal/server/localapi"
 )
 
 var updateReference = flag.Bool("update-reference", false, "regenerate the pages in docs/reference instead of checking them")
@@ -84,7 +85,7 @@ func TestVariablesAreDocumented(t *testing.T) {
 	below, _ := filepath.Glob("../../internal/cli/*/*.go")
 	nested, _ := filepath.Glob("../../internal/cli/*/*/*.go")
 	getenv := regexp.MustCompile(`os\.(?:Getenv|LookupEnv)\("(\w+)"\)`)
-	names := []string{config.DirVariable}
+	names := []string{localapi.DirVariable}
 	for _, file := range slices.Concat(own, below, nested) {
 		if strings.HasSuffix(file, "_test.go") {
 			continue

@@ -9,7 +9,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/meshnode/meshnode/internal/cli/clierr"
+	"github.com/meshnode/meshnode/internal/base/cause"
+	"github.com/meshnode/meshnode/internal/base/termtext"
 	"github.com/meshnode/meshnode/internal/cli/node/daemon"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
 )
@@ -55,9 +56,9 @@ func printRestart(x *invocation, r daemon.Restarted) error {
 	}
 	if program, _ := os.Executable(); r.Before.Supervisor != nil && program != r.Before.Program {
 		fmt.Fprintf(x.stderr, "meshnode: warning: the node ran %s before, which %s may start again; to change that, run: %s service install\n",
-			render.Printable(r.Before.Program), r.Before.Supervisor.Manager, x.Command())
+			termtext.Printable(r.Before.Program), r.Before.Supervisor.Manager, x.Command())
 	}
-	return x.printf("%sthe node has restarted, and runs version %s\n", &text, render.Printable(r.Version))
+	return x.printf("%sthe node has restarted, and runs version %s\n", &text, termtext.Printable(r.Version))
 }
 
 // restartError returns the error for a restart that has not begun, or has lost scripts.
@@ -66,11 +67,11 @@ func restartError(x *invocation, r daemon.Restarted) error {
 	switch {
 	case !r.Began:
 		work := strings.Join(daemon.DescribeWork(r.Ended, true), indent)
-		return clierr.WithHint(errors.New("the node has not restarted, because that would stop:"+indent+work),
+		return cause.WithHint(errors.New("the node has not restarted, because that would stop:"+indent+work),
 			"wait for that work, or stop it with: "+x.Command()+" restart --now")
 	case len(r.Lost) > 0:
 		work := strings.Join(daemon.DescribeWork(r.Lost, true), indent)
-		return clierr.WithHint(errors.New("the node has restarted, but could not keep:"+indent+work),
+		return cause.WithHint(errors.New("the node has restarted, but could not keep:"+indent+work),
 			"scripts whose jobs are open start again, from their checkpoints if they have any")
 	}
 	return nil

@@ -18,6 +18,7 @@ import (
 	"github.com/meshnode/meshnode/internal/cli/remote"
 	"github.com/meshnode/meshnode/internal/cli/ui/help"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
+	"github.com/meshnode/meshnode/internal/server/localapi"
 )
 
 // app holds the global flags.
@@ -39,7 +40,7 @@ func newRoot(a *app) *cobra.Command {
 		SilenceErrors: true, // run prints them
 		SilenceUsage:  true,
 	}
-	root.PersistentFlags().StringVar(&a.Dir, "dir", "", "the node's directory (default: $"+config.DirVariable+", or ~/.meshnode)")
+	root.PersistentFlags().StringVar(&a.Dir, "dir", "", "the node's directory (default: $"+localapi.DirVariable+", or ~/.meshnode)")
 	root.SetFlagErrorFunc(flagError)
 	root.SetHelpFunc(printHelp)
 	section := func(title string, commands ...*cobra.Command) {

@@ -10,12 +10,13 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/base/location"
+	"github.com/meshnode/meshnode/internal/base/quantity"
+	"github.com/meshnode/meshnode/internal/base/shellword"
 	"github.com/meshnode/meshnode/internal/cli/args/input"
-	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/frontend/jobfile"
 	"github.com/meshnode/meshnode/internal/cli/jobs/pythonenv"
-	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/node"
 )
 
@@ -103,9 +104,9 @@ func (o *runOptions) describe(x *invocation) error {
 	lacksInputs := o.mapText != "" && len(o.Spec.Inputs) == 0
 	switch {
 	case lacksInputs && len(args) > 0 && !isJobFile(args[0]):
-		return x.usagef("inputs must follow --in, as in: --in %s", render.ShellQuote(location.Redact(args[0])))
+		return x.usagef("inputs must follow --in, as in: --in %s", shellword.Quote(location.Redact(args[0])))
 	case len(args) > 1:
-		return x.usagef("%s takes one job file, not %s", x.cmd.CommandPath(), render.Count(len(args), "argument"))
+		return x.usagef("%s takes one job file, not %s", x.cmd.CommandPath(), quantity.Count(len(args), "argument"))
 	case len(args) > 0:
 		return o.fromFile(x, args[0])
 	}
@@ -130,7 +131,7 @@ func (o *runOptions) parse(x *invocation) error {
 		}
 		spec, err := jobfile.Program(p.text)
 		if err != nil {
-			return clierr.WithHint(x.usage(fmt.Errorf("%s: %w", p.flag, err)), jobfile.ProgramForms)
+			return cause.WithHint(x.usage(fmt.Errorf("%s: %w", p.flag, err)), jobfile.ProgramForms)
 		}
 		p.set(spec)
 	}

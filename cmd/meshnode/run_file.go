@@ -12,8 +12,11 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/base/disk"
 	"github.com/meshnode/meshnode/internal/base/location"
+	"github.com/meshnode/meshnode/internal/base/quantity"
+	"github.com/meshnode/meshnode/internal/base/termtext"
 	"github.com/meshnode/meshnode/internal/cli/args/input"
 	"github.com/meshnode/meshnode/internal/cli/args/pathcheck"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
@@ -21,7 +24,6 @@ import (
 	"github.com/meshnode/meshnode/internal/cli/frontend/schema"
 	"github.com/meshnode/meshnode/internal/cli/jobs/submit"
 	"github.com/meshnode/meshnode/internal/cli/ui/advice"
-	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/internal/server/localapi"
 	"github.com/meshnode/meshnode/storage"
 )
@@ -34,7 +36,7 @@ func oneJobFile(cmd *cobra.Command, args []string) error {
 	case slices.Contains(args, string(dotGraph)) || slices.Contains(args, string(mermaidGraph)):
 		return errors.New("the graph format must follow =, as in --graph=mermaid")
 	}
-	return orNotJobFile(cmd, args, fmt.Errorf("%s takes one job file, not %s", cmd.CommandPath(), render.Count(len(args), "argument")))
+	return orNotJobFile(cmd, args, fmt.Errorf("%s takes one job file, not %s", cmd.CommandPath(), quantity.Count(len(args), "argument")))
 }
 
 // orNotJobFile replaces an error of run if the user has taken it for the command that runs one of args.
@@ -44,7 +46,7 @@ func orNotJobFile(cmd *cobra.Command, args []string, err error) error {
 	}
 	for _, arg := range args {
 		if hint := advice.ForProgram(arg); hint != "" {
-			return clierr.WithHint(clierr.Usage(cmd, fmt.Errorf("%s runs job files, and %q is not one", cmd.CommandPath(), arg)), hint)
+			return cause.WithHint(clierr.Usage(cmd, fmt.Errorf("%s runs job files, and %q is not one", cmd.CommandPath(), arg)), hint)
 		}
 	}
 	return err
@@ -74,7 +76,7 @@ func (o *runOptions) fromFile(x *invocation, name string) error {
 	}
 	if err := cmp.Or(location.Check(name), pathcheck.IsFile(name)); err != nil {
 		if info, statErr := os.Stat(name); statErr == nil && info.IsDir() {
-			return clierr.WithHint(err, "process the files of a folder with --map PROG --in FOLDER, or query its tables with: meshnode sql")
+			return cause.WithHint(err, "process the files of a folder with --map PROG --in FOLDER, or query its tables with: meshnode sql")
 		}
 		return orNotJobFile(x.cmd, []string{name}, err)
 	}
@@ -102,9 +104,9 @@ func (o *runOptions) fromFile(x *invocation, name string) error {
 	if err != nil {
 		hint := cmp.Or(folders.hint(err), fileHint)
 		if wrong, ok := errors.AsType[*jobfile.Mistakes](err); ok && len(wrong.All) > 1 {
-			err = fmt.Errorf("%s has %s\n%w", name, render.Count(len(wrong.All), "mistake"), err)
+			err = fmt.Errorf("%s has %s\n%w", name, quantity.Count(len(wrong.All), "mistake"), err)
 		}
-		return orNotJobFile(x.cmd, []string{name}, clierr.WithHint(x.usage(err), hint))
+		return orNotJobFile(x.cmd, []string{name}, cause.WithHint(x.usage(err), hint))
 	}
 	o.Spec = submit.Override(spec, o.Spec)
 	return mesh.err
@@ -140,7 +142,7 @@ func (p *partitionFolders) hint(err error) string {
 	for _, key := range p.keys {
 		if advice.Mentions(err.Error(), key) {
 			return fmt.Sprintf("in a job file, folders such as %s=VALUE add columns only to Parquet files; "+
-				"they do so for these files too in: meshnode sql", render.Printable(key))
+				"they do so for these files too in: meshnode sql", termtext.Printable(key))
 		}
 	}
 	return ""

@@ -8,7 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/meshnode/meshnode/internal/cli/clierr"
+	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/cli/node/config"
 	"github.com/meshnode/meshnode/internal/cli/node/daemon"
 	"github.com/meshnode/meshnode/internal/cli/node/service"
@@ -59,7 +59,7 @@ meshnode service install --print`,
 
 func (o *installOptions) run(x *invocation) error {
 	if os.Getuid() == 0 && os.Getenv("SUDO_USER") != "" && x.Dir == "" {
-		return clierr.WithHint(errors.New("under sudo, the node would run as root and with root's PATH"),
+		return cause.WithHint(errors.New("under sudo, the node would run as root and with root's PATH"),
 			"repeat the command without sudo, which --system calls when it needs to; to run the node as root, pass --dir")
 	}
 	given, err := givenFlags(x.cmd)
@@ -150,7 +150,7 @@ func printServiceStatus(x *invocation, s *service.Service) error {
 		err = serviceTable(x.out, s, st)
 	}
 	if err == nil && !st.Running {
-		return clierr.WithHint(errors.New("the service is not running"), "start it with: "+s.StartCommand())
+		return cause.WithHint(errors.New("the service is not running"), "start it with: "+s.StartCommand())
 	}
 	return err
 }
@@ -202,7 +202,7 @@ func installedService(a *app) (*service.Service, error) {
 	}
 	s, err := service.Find(host, dir)
 	if s == nil && err == nil {
-		err = clierr.WithHint(errors.New("no service is installed for the node in "+dir), "install one with: meshnode service install")
+		err = cause.WithHint(errors.New("no service is installed for the node in "+dir), "install one with: meshnode service install")
 	}
 	return s, err
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/base/location"
 	"github.com/meshnode/meshnode/internal/base/quantity"
 	"github.com/meshnode/meshnode/internal/cli/args/flagvalue"
@@ -258,7 +259,7 @@ func (o *sortOptions) plan(x *invocation) error {
 		}
 	}
 	if o.Spec.Split > 0 && o.partitions.n > 1 && bytes/o.Spec.Split > protocol.MaxInputs {
-		return clierr.WithHint(fmt.Errorf("--split %d would create about %d splits of %s, but a sort allows at most %d",
+		return cause.WithHint(fmt.Errorf("--split %d would create about %d splits of %s, but a sort allows at most %d",
 			o.Spec.Split, bytes/o.Spec.Split, quantity.FormatBytes(bytes), protocol.MaxInputs),
 			"omit --split to choose a size automatically")
 	}

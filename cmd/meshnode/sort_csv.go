@@ -7,8 +7,8 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/cli/args/input"
-	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/frontend/csvcmd"
 	"github.com/meshnode/meshnode/internal/cli/frontend/flow"
 	"github.com/meshnode/meshnode/internal/core/task/csvfile"
@@ -33,7 +33,7 @@ func checkCSVFlags(x *invocation, separator string, refused ...string) error {
 func openTable(ctx context.Context, c *localapi.Client, inputs []string, separator string) (csvcmd.Table, error) {
 	t, err := csvcmd.Open(input.Lister(ctx, func() (*localapi.Client, error) { return c, nil }), inputs, separator)
 	if errors.As(err, new(*csvfile.LineError)) {
-		err = clierr.WithHint(err, "skip, comma and quote are options of job files; here, -t sets the separator, and tail -n +2 FILE | meshnode ... drops a title")
+		err = cause.WithHint(err, "skip, comma and quote are options of job files; here, -t sets the separator, and tail -n +2 FILE | meshnode ... drops a title")
 	}
 	return t, err
 }

@@ -12,10 +12,10 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/cli/args/flagvalue"
-	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/jobs/pyrun"
-	"github.com/meshnode/meshnode/internal/cli/node/config"
+	"github.com/meshnode/meshnode/internal/server/localapi"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -127,7 +127,7 @@ func (o *sqlOptions) run(x *invocation) error {
 	}
 	interpreter, err := pyrun.Interpreter(cmp.Or(os.Getenv("VIRTUAL_ENV"), environmentOf(self)))
 	if err != nil {
-		return clierr.WithHint(fmt.Errorf("SQL needs Python: %w", err), `install it, and then: pip install "meshnode[sql]"`)
+		return cause.WithHint(fmt.Errorf("SQL needs Python: %w", err), `install it, and then: pip install "meshnode[sql]"`)
 	}
 	dir, err := os.MkdirTemp("", "meshnode-sql-")
 	if err != nil {
@@ -136,7 +136,7 @@ func (o *sqlOptions) run(x *invocation) error {
 	defer os.RemoveAll(dir)
 	return pyrun.Call{
 		Interpreter: interpreter, Module: "meshnode._sql.command", Dir: dir, Argument: string(argument),
-		Env: []string{config.DirVariable + "=" + nodeDir, "MESHNODE_BIN=" + self}, Stdout: x.out, Stderr: x.stderr,
+		Env: []string{localapi.DirVariable + "=" + nodeDir, "MESHNODE_BIN=" + self}, Stdout: x.out, Stderr: x.stderr,
 	}.Run(x.ctx)
 }
 

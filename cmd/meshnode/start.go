@@ -14,9 +14,9 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/cli/args/flagvalue"
 	"github.com/meshnode/meshnode/internal/cli/args/input"
-	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/node/config"
 	"github.com/meshnode/meshnode/internal/cli/node/daemon"
 	"github.com/meshnode/meshnode/internal/cli/node/nodefile"
@@ -198,7 +198,7 @@ func (o *startOptions) check(x *invocation) error {
 		given("forward", checkEach(o.Forwards, daemon.CheckForward)),
 		given("ipfs-listen", node.CheckListen(c.IPFSListen)),
 		given("announce", checkEach(c.Announce, node.CheckAnnounce)),
-		clierr.WithHint(given("listen", checkEach(c.Listen, node.CheckListen)),
+		cause.WithHint(given("listen", checkEach(c.Listen, node.CheckListen)),
 			"--listen takes a local address and a TCP port: --listen /ip4/0.0.0.0/tcp/4001 for all interfaces, "+
 				"/ip4/127.0.0.1/tcp/0 for loopback on any free port, or /ip6/::/tcp/4001"),
 	)
@@ -226,7 +226,7 @@ func (o *startOptions) readSettings(x *invocation) error {
 	})
 	if wrong := new(nodefile.Error); errors.As(err, &wrong) {
 		// A usage error keeps a service manager from restarting the node in a loop.
-		return clierr.WithHint(x.usage(err), "fix that line, or remove it to use the default; the keys are the flags in: meshnode start --help")
+		return cause.WithHint(x.usage(err), "fix that line, or remove it to use the default; the keys are the flags in: meshnode start --help")
 	} else if err != nil {
 		return err
 	}
@@ -254,7 +254,7 @@ func (o *startOptions) readToken(x *invocation) error {
 			err = fmt.Errorf("reading the token from standard input: %w", err)
 		}
 	}
-	return clierr.WithHint(err, "create a token on a member with: meshnode invite")
+	return cause.WithHint(err, "create a token on a member with: meshnode invite")
 }
 
 // sandboxOptions are the flags of start that confine commands.

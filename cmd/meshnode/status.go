@@ -78,7 +78,7 @@ func (st fullStatus) rows() [][]string {
 		rows = append(rows, []string{"copies", st.Short.Text() + "; " + st.Short.Hint()})
 	}
 	if e := st.Exposure; e.Members > 0 {
-		text := render.Count(e.Members, "portable node") + ": " + e.Text()
+		text := quantity.Count(e.Members, "portable node") + ": " + e.Text()
 		if e.AtRisk() {
 			text += "; " + e.Hint()
 		}
@@ -113,7 +113,7 @@ func statusRows(st node.Status) [][]string {
 	}
 	if c := st.Copying; c != nil {
 		rows.Add("copying",
-			fmt.Sprintf("%s (%s) written here, still being replicated", render.Count(c.Files, "file"), quantity.FormatBytes(c.Bytes)))
+			fmt.Sprintf("%s (%s) written here, still being replicated", quantity.Count(c.Files, "file"), quantity.FormatBytes(c.Bytes)))
 	}
 	if st.Full != "" {
 		rows.Add("disk", st.Full+"; until then this node accepts no work or copies")
@@ -129,8 +129,8 @@ func statusRows(st node.Status) [][]string {
 	return append(rows,
 		[]string{"home", st.Dir},
 		[]string{"peers", strconv.Itoa(st.Neighbours()) + " alive" + inRegion(st) + offlineText(st)},
-		[]string{"tasks", fmt.Sprintf("%d running, %d queued, %s", st.Running, st.Queued, render.Count(st.Slots, "slot"))},
-		[]string{"store", fmt.Sprintf("%s, %s", render.Count(int(st.Blocks), "block"), quantity.FormatBytes(st.Bytes))},
+		[]string{"tasks", fmt.Sprintf("%d running, %d queued, %s", st.Running, st.Queued, quantity.Count(st.Slots, "slot"))},
+		[]string{"store", fmt.Sprintf("%s, %s", quantity.Count(int(st.Blocks), "block"), quantity.FormatBytes(st.Bytes))},
 		[]string{"memory", quantity.FormatBytes(st.RSSBytes)},
 		[]string{"version", render.OrDash(st.Version)},
 	)
@@ -146,10 +146,10 @@ func reachability(r node.Reachability) string {
 		parts = append(parts, "mapped by the router to "+strings.Join(r.Mapped, ", "))
 	}
 	if len(r.Relays) > 0 {
-		parts = append(parts, "reached through "+render.Count(len(r.Relays), "relay"))
+		parts = append(parts, "reached through "+quantity.Count(len(r.Relays), "relay"))
 	}
 	if len(r.Relayed) > 0 {
-		parts = append(parts, render.Count(len(r.Relayed), "member")+" behind a relay")
+		parts = append(parts, quantity.Count(len(r.Relayed), "member")+" behind a relay")
 	}
 	if r.Serving {
 		parts = append(parts, "relays for others")
@@ -182,7 +182,7 @@ func otherRegion(r node.Region, now time.Time) string {
 	if r.Members == 0 {
 		return r.Name + ", no recent report"
 	}
-	text := fmt.Sprintf("%s, %s, %d of %s free", r.Name, render.Count(r.Members, "node"), r.Free, render.Count(r.Slots, "slot"))
+	text := fmt.Sprintf("%s, %s, %d of %s free", r.Name, quantity.Count(r.Members, "node"), r.Free, quantity.Count(r.Slots, "slot"))
 	if r.Heard != nil && now.Sub(*r.Heard) > staleReport {
 		text += ", as of " + render.Duration(now.Sub(*r.Heard)) + " ago"
 	}

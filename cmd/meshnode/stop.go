@@ -6,7 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/meshnode/meshnode/internal/cli/clierr"
+	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/cli/node/daemon"
 	"github.com/meshnode/meshnode/internal/server/localapi"
 )
@@ -25,13 +25,13 @@ To move all data away first, use meshnode drain. To upgrade, use meshnode restar
 		run: func(x *invocation) error {
 			p, err := daemon.Stop(x.ctx, x.Home)
 			if errors.As(err, new(*localapi.NotRunningError)) {
-				return clierr.WithHint(err, "there is nothing to stop; a node in another directory needs --dir")
+				return cause.WithHint(err, "there is nothing to stop; a node in another directory needs --dir")
 			} else if err != nil {
 				return err
 			}
 			fmt.Fprint(x.stderr, p.Report)
 			if p.Error != "" {
-				return clierr.WithHint(errors.New("the node exited with an error: "+p.Error), "see what is wrong with: meshnode doctor")
+				return cause.WithHint(errors.New("the node exited with an error: "+p.Error), "see what is wrong with: meshnode doctor")
 			}
 			return x.println("the node has stopped" + restartText(x.app, p.Supervisor))
 		},

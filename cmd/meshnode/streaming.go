@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/meshnode/meshnode/internal/base/termtext"
 	"github.com/meshnode/meshnode/internal/cli/args/pathcheck"
 	"github.com/meshnode/meshnode/internal/cli/jobs/result"
 	"github.com/meshnode/meshnode/internal/cli/jobs/submit"
@@ -88,7 +89,7 @@ func runStreaming(x *invocation, r *hadoop.Request) error {
 		return err
 	}
 	for _, note := range r.Notes() {
-		fmt.Fprintln(x.stderr, "meshnode: note: "+render.Printable(note))
+		fmt.Fprintln(x.stderr, "meshnode: note: "+termtext.Printable(note))
 	}
 	if r.Verbose {
 		if err := render.JSON(x.stderr, o.Spec); err != nil {
@@ -121,7 +122,7 @@ func runStreaming(x *invocation, r *hadoop.Request) error {
 	if err == nil && len(counters) > 0 {
 		err = printCounters(x.stderr, counters)
 	}
-	fmt.Fprintln(x.stderr, "output directory: "+render.Printable(r.Output))
+	fmt.Fprintln(x.stderr, "output directory: "+termtext.Printable(r.Output))
 	return err
 }
 

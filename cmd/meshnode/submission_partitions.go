@@ -9,7 +9,6 @@ import (
 	"github.com/meshnode/meshnode/internal/cli/frontend/flow"
 	"github.com/meshnode/meshnode/internal/cli/frontend/jobfile"
 	"github.com/meshnode/meshnode/internal/cli/jobs/submit"
-	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -75,7 +74,7 @@ func (o *filterOptions) choosePartitions(x *invocation, doing string, bytes int6
 		return err
 	}
 	o.partitions.n = flow.Partitions(bytes, slots)
-	fmt.Fprintf(x.stderr, "%s %s in %s\n", doing, quantity.FormatBytes(bytes), render.Count(o.partitions.n, "part"))
+	fmt.Fprintf(x.stderr, "%s %s in %s\n", doing, quantity.FormatBytes(bytes), quantity.Count(o.partitions.n, "part"))
 	return nil
 }
 

@@ -7,9 +7,9 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"github.com/meshnode/meshnode/internal/base/termtext"
 	"github.com/meshnode/meshnode/internal/cli/frontend/script"
 	"github.com/meshnode/meshnode/internal/cli/oci"
-	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/internal/compat/slurm"
 )
 
@@ -67,7 +67,7 @@ func (o *submitFlags) adoptImage(x *invocation) error {
 		_, err = oci.Parse(reference)
 	}
 	if err != nil {
-		return fmt.Errorf("%s: %w; --image overrides that option", render.Printable(option), err)
+		return fmt.Errorf("%s: %w; --image overrides that option", termtext.Printable(option), err)
 	}
 	return x.cmd.Flags().Set("image", reference)
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/base/spelling"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/ui/advice"
@@ -84,7 +85,7 @@ func unknownCommand(parent *cobra.Command, word string) error {
 	}
 	err = clierr.Usage(parent, err)
 	if hint != "" {
-		return clierr.WithHint(err, hint)
+		return cause.WithHint(err, hint)
 	}
 	return err
 }

@@ -9,8 +9,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/cli/args/flagvalue"
-	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -94,7 +94,7 @@ func hintAtSibling(cmd *cobra.Command, err error) error {
 	}
 	for _, other := range cmd.Root().Commands() {
 		if other.Name() == siblings[cmd.Name()] && isVisible(other.Flags().Lookup(name)) {
-			return clierr.WithHint(err, fmt.Sprintf("--%s is a flag of %s; see: %s --help", name, other.CommandPath(), cmd.CommandPath()))
+			return cause.WithHint(err, fmt.Sprintf("--%s is a flag of %s; see: %s --help", name, other.CommandPath(), cmd.CommandPath()))
 		}
 	}
 	return err

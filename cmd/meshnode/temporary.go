@@ -6,14 +6,15 @@ import (
 	"os"
 	"slices"
 
+	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/base/cgroup"
 	"github.com/meshnode/meshnode/internal/base/machine"
+	"github.com/meshnode/meshnode/internal/base/termtext"
 	"github.com/meshnode/meshnode/internal/cli/args/input"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/jobs/submit"
 	"github.com/meshnode/meshnode/internal/cli/node/daemon"
 	"github.com/meshnode/meshnode/internal/cli/ui/advice"
-	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/internal/compat/parallel/plan"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -27,7 +28,7 @@ func (x *invocation) ensureNode(lasting string, slots int) error {
 		return nil
 	}
 	if lasting != "" {
-		return clierr.WithHint(fmt.Errorf("no node is running, and %s cannot be used with a temporary one", lasting),
+		return cause.WithHint(fmt.Errorf("no node is running, and %s cannot be used with a temporary one", lasting),
 			"start one with: "+advice.StartNode)
 	}
 	if x.ownNode != nil {
@@ -37,12 +38,12 @@ func (x *invocation) ensureNode(lasting string, slots int) error {
 	if errors.As(err, new(*clierr.SignalError)) {
 		return err
 	} else if err != nil {
-		return clierr.WithHint(err, "set TMPDIR to a writable directory with free space, or start a node with: "+advice.StartNode)
+		return cause.WithHint(err, "set TMPDIR to a writable directory with free space, or start a node with: "+advice.StartNode)
 	}
 	x.ownNode = t
 	x.Temporary = t.Dir()
 	x.ctx = t.UntilFull(x.ctx)
-	fmt.Fprintf(x.stderr, "meshnode: note: no node was started, so this runs on a temporary one in %s\n", render.Printable(t.Root()))
+	fmt.Fprintf(x.stderr, "meshnode: note: no node was started, so this runs on a temporary one in %s\n", termtext.Printable(t.Root()))
 	return os.Setenv("TMPDIR", t.Scratch()) // staged inputs then go with the node, even if this process is killed
 }
 
@@ -59,12 +60,12 @@ func lastingInJob(r *submit.Request, inputs []*[]string) string {
 	s := &r.Spec
 	for _, list := range inputs {
 		if at := slices.IndexFunc(*list, input.IsStored); at >= 0 {
-			return "the input " + render.Printable((*list)[at])
+			return "the input " + termtext.Printable((*list)[at])
 		}
 	}
 	switch _, inTree := r.Out.InTree(); {
 	case inTree:
-		return "the output " + render.Printable(r.Out.Path)
+		return "the output " + termtext.Printable(r.Out.Path)
 	case s.Copies > 1:
 		return "--copies"
 	case s.Keep != 0:

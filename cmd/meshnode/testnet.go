@@ -7,7 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/meshnode/meshnode/internal/cli/clierr"
+	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/cli/demo"
 	"github.com/meshnode/meshnode/internal/cli/testmesh"
 	"github.com/meshnode/meshnode/testnet"
@@ -82,13 +82,13 @@ func (o *testnetFlags) check(x *invocation) error {
 		{"dir", o.Simulate, "a simulated mesh accepts no commands and stores nothing", "omit --dir or --simulate"},
 	} {
 		if x.changed(f.flag) && f.unused {
-			return clierr.WithHint(fmt.Errorf("--%s has no effect here: %s", f.flag, f.what), f.hint)
+			return cause.WithHint(fmt.Errorf("--%s has no effect here: %s", f.flag, f.what), f.hint)
 		}
 	}
 	if err := o.Check(); err != nil || len(o.Faults) == 0 || len(o.Plan()) > 0 {
 		return err
 	}
-	return clierr.WithHint(errors.New("--faults: the run is too short or has too few nodes for any fault"),
+	return cause.WithHint(errors.New("--faults: the run is too short or has too few nodes for any fault"),
 		"increase --for or --nodes, or decrease --every; the first node is spared, and about the last half minute is left for recovery")
 }
 

@@ -8,10 +8,10 @@ import (
 	"strings"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/base/location"
 	"github.com/meshnode/meshnode/internal/cli/args/input"
 	"github.com/meshnode/meshnode/internal/cli/args/pathcheck"
-	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/frontend/schema"
 	"github.com/meshnode/meshnode/internal/cli/remote"
 	"github.com/meshnode/meshnode/internal/cli/treeops"
@@ -48,7 +48,7 @@ func (o *submission) fetchURLs(x *invocation, inputs []*[]string) error {
 		}
 		for _, c := range copies {
 			if strings.Contains(c.Name, "/") {
-				return clierr.WithHint(fmt.Errorf("%s selects a folder, not only files", location.Redact(name)), "name a file in it")
+				return cause.WithHint(fmt.Errorf("%s selects a folder, not only files", location.Redact(name)), "name a file in it")
 			}
 			files = append(files, c.Path)
 		}
@@ -89,7 +89,7 @@ func (x *invocation) checkNew(name string) error {
 		err = to.CheckNew(x.ctx)
 	}
 	if errors.Is(err, fs.ErrExist) {
-		return clierr.WithHint(err, "use a new key or prefix; nothing was overwritten")
+		return cause.WithHint(err, "use a new key or prefix; nothing was overwritten")
 	}
 	return err
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/base/termtext"
 	"github.com/meshnode/meshnode/internal/cli/frontend/starttime"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/internal/server/localapi/route"
@@ -67,7 +68,7 @@ func printUsage(x *invocation, report api.UsageReport) error {
 
 	var missing []string
 	for _, n := range report.Missing {
-		missing = append(missing, fmt.Sprintf("  %s: %s\n", nodeText(n.ID, n.Name), render.Printable(n.Reason)))
+		missing = append(missing, fmt.Sprintf("  %s: %s\n", nodeText(n.ID, n.Name), termtext.Printable(n.Reason)))
 	}
 	for _, region := range report.SilentRegions {
 		missing = append(missing, fmt.Sprintf("  the region %s: did not answer\n", region))

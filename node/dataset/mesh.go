@@ -4,7 +4,6 @@ import (
 	"context"
 	"io"
 
-	"github.com/meshnode/meshnode/internal/cli/node/config"
 	"github.com/meshnode/meshnode/internal/server/localapi"
 	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/protocol"
@@ -34,7 +33,11 @@ type jobs interface {
 //
 // Pipelines that run through the connection ship the program's executable; see [Init].
 func Connect(dir string) (*Mesh, error) {
-	c, err := config.Home{Dir: dir}.Dial()
+	dir, err := localapi.NodeDir(dir)
+	if err != nil {
+		return nil, err
+	}
+	c, err := localapi.Dial(dir)
 	if err != nil {
 		return nil, err
 	}

@@ -1,4 +1,4 @@
-// Package quantity parses and formats sizes and durations such as 64MiB and 1h30m.
+// Package quantity parses and formats sizes, durations and counts, such as 64MiB, 1h30m and "3 tasks".
 //
 // Its functions are safe for concurrent use.
 package quantity

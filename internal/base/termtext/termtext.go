@@ -1,6 +1,7 @@
-// Package termtext turns what a program wrote for a terminal into plain text for display.
+// Package termtext makes untrusted text safe to display. [Plain] drops what a program wrote to control a terminal,
+// and [Escape] shows it instead.
 //
-// Its results are valid UTF-8, without escape sequences or formatting characters.
+// The results are valid UTF-8, without escape sequences. The functions are safe for concurrent use.
 package termtext
 
 import (

@@ -1,5 +1,5 @@
-// Package clierr defines the errors of the command line: usage errors, signals, errors with a hint,
-// and their exit statuses.
+// Package clierr defines the errors of the command line: usage errors, signals, and their exit statuses.
+// Package cause attaches hints to errors.
 //
 // The errors are immutable and safe for concurrent use.
 package clierr
@@ -10,8 +10,6 @@ import (
 	"syscall"
 
 	"github.com/spf13/cobra"
-
-	"github.com/meshnode/meshnode/internal/base/cause"
 )
 
 // Exit statuses.
@@ -51,15 +49,6 @@ func (e *SignalError) Error() string {
 
 // Is makes an interruption match context.Canceled.
 func (e *SignalError) Is(target error) bool { return target == context.Canceled }
-
-// HintError is an error with advice on what to do next.
-type HintError = cause.HintError
-
-// WithHint attaches advice to err. It returns nil if err is nil.
-func WithHint(err error, hint string) error { return cause.WithHint(err, hint) }
-
-// WithRemoteHint is like WithHint, for advice whose commands are meant for another node.
-func WithRemoteHint(err error, hint string) error { return cause.WithRemoteHint(err, hint) }
 
 // PrintedError is an error that has already been printed. It only determines the exit status.
 type PrintedError struct{ error }

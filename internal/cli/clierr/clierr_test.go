@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"github.com/spf13/cobra"
+
+	"github.com/meshnode/meshnode/internal/base/cause"
 )
 
 func TestExitStatus(t *testing.T) {
@@ -14,8 +16,8 @@ func TestExitStatus(t *testing.T) {
 	for want, err := range map[int]error{
 		0:   nil,
 		1:   Printed(failure),
-		2:   WithHint(usage, "hint"),
-		130: WithHint(&SignalError{Signal: syscall.SIGINT}, "hint"),
+		2:   cause.WithHint(usage, "hint"),
+		130: cause.WithHint(&SignalError{Signal: syscall.SIGINT}, "hint"),
 		255: WithStatus(usage, 255),
 	} {
 		if got := ExitStatus(err); got != want {

@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/meshnode/meshnode/internal/cli/clierr"
+	"github.com/meshnode/meshnode/internal/base/cause"
 )
 
 const (
@@ -35,9 +35,9 @@ type input struct {
 func readInput(dir string) (*input, error) {
 	const hint = "use a directory with a few megabytes of text, or omit --in"
 	if info, err := os.Stat(dir); err != nil {
-		return nil, clierr.WithHint(fmt.Errorf("%s: no such directory", dir), hint)
+		return nil, cause.WithHint(fmt.Errorf("%s: no such directory", dir), hint)
 	} else if !info.IsDir() {
-		return nil, clierr.WithHint(fmt.Errorf("%s is not a directory", dir), hint)
+		return nil, cause.WithHint(fmt.Errorf("%s is not a directory", dir), hint)
 	}
 	dir, err := filepath.Abs(dir)
 	if err != nil {

@@ -17,6 +17,7 @@ import (
 
 	"github.com/meshnode/meshnode/examples/wordcount"
 	"github.com/meshnode/meshnode/internal/base/quantity"
+	"github.com/meshnode/meshnode/internal/base/termtext"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/node"
 )
@@ -79,7 +80,7 @@ func (d *demo) names(ids []peer.ID) string {
 func (d *demo) report(st node.JobStatus, result []byte) {
 	fmt.Fprintf(d, "\nThe %d most frequent words of %d files:\n", topCount, len(d.in.files))
 	for _, w := range topWords(result, topCount) {
-		fmt.Fprintf(d, "%10d  %s\n", w.count, render.Printable(w.word))
+		fmt.Fprintf(d, "%10d  %s\n", w.count, termtext.Printable(w.word))
 	}
 	name := func(id peer.ID) string { return d.name(d.net.Index(id)) }
 	workers := slices.SortedFunc(maps.Keys(st.Workers), func(a, b peer.ID) int { return strings.Compare(name(a), name(b)) })
@@ -94,8 +95,8 @@ func (d *demo) report(st node.JobStatus, result []byte) {
 	claims, results := d.faults.lost()
 	fmt.Fprintf(d, "\nKilled %d of %d nodes. %s rescheduled after a worker failed, "+
 		"and %s had to be\nrecomputed. The %d tasks took %d runs. A new coordinator took over %s.\n",
-		len(d.killed), d.net.Len(), render.CountAs(claims, "task was", "tasks were"), render.Count(results, "finished result"),
-		st.Total, st.Executions, render.Count(int(d.faults.takeovers.Load())-1, "time"))
+		len(d.killed), d.net.Len(), quantity.CountAs(claims, "task was", "tasks were"), quantity.Count(results, "finished result"),
+		st.Total, st.Executions, quantity.Count(int(d.faults.takeovers.Load())-1, "time"))
 }
 
 type wordCount struct {

@@ -13,8 +13,8 @@ import (
 	"os"
 	"path"
 
+	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/base/stream"
-	"github.com/meshnode/meshnode/internal/cli/clierr"
 )
 
 const (
@@ -83,7 +83,7 @@ func spoolArchive(r io.Reader) (_ *archive, err error) {
 	}
 	_ = os.Remove(f.Name()) // or else it stays among the temporary files
 	spool := stream.MapError(f.Write, func(err error) error {
-		return clierr.WithHint(err, "set TMPDIR to a directory with room for the whole image")
+		return cause.WithHint(err, "set TMPDIR to a directory with room for the whole image")
 	})
 	if _, err = io.Copy(spool, r); err == nil {
 		_, err = f.Seek(0, io.SeekStart)

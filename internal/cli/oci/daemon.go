@@ -18,7 +18,7 @@ import (
 
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 
-	"github.com/meshnode/meshnode/internal/cli/clierr"
+	"github.com/meshnode/meshnode/internal/base/cause"
 )
 
 const (
@@ -132,7 +132,7 @@ func (d *daemon) get(ctx context.Context, name, action string) (io.ReadCloser, e
 	address := &url.URL{Scheme: "http", Host: "docker", Path: "/images/" + name + "/" + action}
 	response, err := d.client.Do((&http.Request{Method: http.MethodGet, URL: address, Header: http.Header{}}).WithContext(ctx))
 	if failed, ok := errors.AsType[*url.Error](err); ok { // its URL means nothing to the user
-		return nil, clierr.WithHint(fmt.Errorf("cannot reach Docker's daemon: %w", failed.Err), "start it, or name its socket in DOCKER_HOST; "+saveHint)
+		return nil, cause.WithHint(fmt.Errorf("cannot reach Docker's daemon: %w", failed.Err), "start it, or name its socket in DOCKER_HOST; "+saveHint)
 	} else if err != nil {
 		return nil, err
 	}
@@ -143,7 +143,7 @@ func (d *daemon) get(ctx context.Context, name, action string) (io.ReadCloser, e
 	data, _ := readDocument(response.Body) // the status suffices
 	_ = json.Unmarshal(data, &refusal)
 	err = fmt.Errorf("the daemon answered: %s", cmp.Or(refusal.Message, response.Status))
-	return nil, clierr.WithHint(err, "list its images with: docker images")
+	return nil, cause.WithHint(err, "list its images with: docker images")
 }
 
 // daemonAddress returns where the docker command would find its daemon.
@@ -151,14 +151,14 @@ func daemonAddress() (network, address string, err error) {
 	host, usesTLS := os.Getenv("DOCKER_HOST"), os.Getenv("DOCKER_TLS_VERIFY") != ""
 	if host == "" {
 		if host, usesTLS, err = contextHost(); err != nil {
-			return "", "", clierr.WithHint(fmt.Errorf("reading Docker's current context: %w", err), "set DOCKER_HOST; "+saveHint)
+			return "", "", cause.WithHint(fmt.Errorf("reading Docker's current context: %w", err), "set DOCKER_HOST; "+saveHint)
 		}
 	}
 	network, address, _ = strings.Cut(host, "://")
 	if network == "unix" || network == "tcp" && !usesTLS {
 		return network, address, nil
 	}
-	return "", "", clierr.WithHint(errors.New("only a daemon with a Unix socket or plain TCP can be reached"), "set DOCKER_HOST to one; "+saveHint)
+	return "", "", cause.WithHint(errors.New("only a daemon with a Unix socket or plain TCP can be reached"), "set DOCKER_HOST to one; "+saveHint)
 }
 
 // contextHost returns the daemon of the current context, which Docker Desktop and rootless Docker set.

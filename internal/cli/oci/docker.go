@@ -14,8 +14,8 @@ import (
 	"github.com/google/go-containerregistry/pkg/name"
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 
+	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/base/stream"
-	"github.com/meshnode/meshnode/internal/cli/clierr"
 )
 
 // saved is an image in the output of docker save. Config and Layers name members of the archive.
@@ -56,7 +56,7 @@ func openDockerArchive(ctx context.Context, text string) (_ *Image, err error) {
 func listSaved(a *archive) (all []saved, err error) {
 	data, err := readFile(a, "manifest.json")
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, clierr.WithHint(errors.New("it is not the output of docker save, because it has no manifest.json"),
+		return nil, cause.WithHint(errors.New("it is not the output of docker save, because it has no manifest.json"),
 			"name an archive of an OCI layout as oci-archive:FILE; the output of docker export needs docker import first")
 	} else if err != nil {
 		return nil, err

@@ -13,8 +13,8 @@ import (
 
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 
+	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/base/quantity"
-	"github.com/meshnode/meshnode/internal/cli/clierr"
 )
 
 const (
@@ -85,7 +85,7 @@ func openLayout(ctx context.Context, text string, open func(context.Context, str
 func (l layout) root(ctx context.Context, selected string) ([]byte, error) {
 	document, err := readFile(l, "index.json")
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, clierr.WithHint(errors.New("it is not an OCI layout, because it has no index.json"),
+		return nil, cause.WithHint(errors.New("it is not an OCI layout, because it has no index.json"),
 			"name the output of docker save as docker-archive:FILE")
 	} else if err != nil {
 		return nil, err
@@ -122,7 +122,7 @@ func selectionError(selected string, names []string, matches int) error {
 		err = fmt.Errorf("it holds %d images named %s", matches, selected)
 	}
 	if len(names) == 0 {
-		return clierr.WithHint(err, "save the image again, alone, and pass only the path")
+		return cause.WithHint(err, "save the image again, alone, and pass only the path")
 	}
-	return clierr.WithHint(err, fmt.Sprintf("after the path, write a colon and one of %q", quantity.JoinUpTo(names, ", ", maxNamed)))
+	return cause.WithHint(err, fmt.Sprintf("after the path, write a colon and one of %q", quantity.JoinUpTo(names, ", ", maxNamed)))
 }

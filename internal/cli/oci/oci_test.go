@@ -15,7 +15,7 @@ import (
 	"testing"
 
 	"github.com/meshnode/meshnode/api"
-	"github.com/meshnode/meshnode/internal/cli/clierr"
+	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/cli/oci/ocitest"
 	"github.com/meshnode/meshnode/internal/cli/remote"
 	"github.com/meshnode/meshnode/internal/core/task/image"
@@ -102,7 +102,7 @@ func mustFail(t *testing.T, text, want string) {
 	t.Helper()
 	_, err := pull(t.Context(), text, "", "amd64")
 	message := fmt.Sprint(err)
-	if hinted, ok := errors.AsType[*clierr.HintError](err); ok {
+	if hinted, ok := errors.AsType[*cause.HintError](err); ok {
 		message += "\n" + hinted.Hint
 	}
 	if err == nil || !strings.Contains(message, want) {

@@ -19,8 +19,8 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/types"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/base/shellword"
-	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/remote"
 )
 
@@ -142,7 +142,7 @@ func (r *registry) logIn(ctx context.Context) (*remote.BlobServer, error) {
 	repository := r.ref.name.Context()
 	credentials, err := authn.Resolve(ctx, authn.DefaultKeychain, repository)
 	if err != nil {
-		return nil, clierr.WithHint(fmt.Errorf("reading your credentials for %s: %w", repository.RegistryStr(), err),
+		return nil, cause.WithHint(fmt.Errorf("reading your credentials for %s: %w", repository.RegistryStr(), err),
 			"check config.json in $DOCKER_CONFIG or ~/.docker, and that the credential helper that it names is in PATH")
 	}
 	var via http.RoundTripper = &tlsGuard{next: r.base, registry: hostname(repository.RegistryStr()), asked: r.ref.plainHTTP}
@@ -179,7 +179,7 @@ func (r *registry) explain(err error) error {
 	case speaksHTTP && !r.ref.plainHTTP:
 		hint = "if the registry has no TLS, and you trust the network with your password, pass " + shellword.Quote("http://"+r.ref.name.Name())
 	}
-	return clierr.WithHint(redact(err), hint)
+	return cause.WithHint(redact(err), hint)
 }
 
 // tlsGuard refuses plain HTTP that the user has not chosen. The library would also use it for any private

@@ -16,7 +16,6 @@ import (
 
 	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/base/location"
-	"github.com/meshnode/meshnode/internal/cli/clierr"
 )
 
 // bucket makes the requests to one S3 bucket.
@@ -137,10 +136,10 @@ func (b *bucket) explain(err error) error {
 	case refusal.status != http.StatusForbidden:
 		return refusal
 	case b.settings.credentials == nil:
-		return clierr.WithHint(refusal, "no credentials were found: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or AWS_PROFILE; "+
+		return cause.WithHint(refusal, "no credentials were found: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or AWS_PROFILE; "+
 			"on a cloud machine with a role, add --instance-role")
 	}
-	return clierr.WithHint(refusal, "check that the credentials are current, belong to "+b.server.name+", and allow this")
+	return cause.WithHint(refusal, "check that the credentials are current, belong to "+b.server.name+", and allow this")
 }
 
 // stat describes an object. It fails with fs.ErrNotExist.

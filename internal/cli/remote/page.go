@@ -9,8 +9,8 @@ import (
 	"regexp"
 	"strings"
 
+	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/base/stream"
-	"github.com/meshnode/meshnode/internal/cli/clierr"
 )
 
 // sniffLength is how much of a response is searched for HTML.
@@ -39,7 +39,7 @@ func (f *webFile) refuseWebPage(r *response, contentType string) error {
 		head = gunzipHead(head)
 	}
 	if isPage(head) {
-		return clierr.WithHint(errors.New("the server sent a web page instead of a file"), "use the address of the file itself; "+pipeHint)
+		return cause.WithHint(errors.New("the server sent a web page instead of a file"), "use the address of the file itself; "+pipeHint)
 	}
 	if err != nil && err != io.EOF { // a resumed download would not be checked
 		return errCutOff

@@ -15,7 +15,6 @@ import (
 
 	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/base/location"
-	"github.com/meshnode/meshnode/internal/cli/clierr"
 )
 
 // MaxObjects limits the objects that one URL selects. It is also the limit of a file set.
@@ -194,7 +193,7 @@ func asTree(objects []Object) ([]Object, error) {
 		if !dirs[o.Name] {
 			files = append(files, o)
 		} else if o.Size != 0 {
-			return nil, clierr.WithHint(fmt.Errorf("%q is both an object and a prefix", o.Name), narrowHint)
+			return nil, cause.WithHint(fmt.Errorf("%q is both an object and a prefix", o.Name), narrowHint)
 		}
 	}
 	slices.SortFunc(files, func(a, b Object) int { return strings.Compare(a.Name, b.Name) })
@@ -204,5 +203,5 @@ func asTree(objects []Object) ([]Object, error) {
 const narrowHint = "rename the object, or leave it out with a longer prefix or a pattern"
 
 func badKey(key string) error {
-	return clierr.WithHint(fmt.Errorf("the key %.200q cannot be the path of a file", key), narrowHint)
+	return cause.WithHint(fmt.Errorf("the key %.200q cannot be the path of a file", key), narrowHint)
 }

@@ -21,8 +21,8 @@ import (
 	"github.com/minio/minio-go/v7/pkg/credentials"
 	"gopkg.in/ini.v1"
 
+	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/base/location"
-	"github.com/meshnode/meshnode/internal/cli/clierr"
 )
 
 const (
@@ -88,7 +88,7 @@ func loadProfile(name string) (profile, services section, err error) {
 	if name == defaultProfile {
 		layers = []section{config[name], config["profile "+name], secrets[name]}
 	} else if layers[0] == nil && layers[1] == nil {
-		return nil, nil, clierr.WithHint(fmt.Errorf("the AWS profile %q does not exist", name),
+		return nil, nil, cause.WithHint(fmt.Errorf("the AWS profile %q does not exist", name),
 			"check AWS_PROFILE; ~/.aws/config names a profile as [profile NAME], and ~/.aws/credentials as [NAME]")
 	}
 	profile = section{}
@@ -223,7 +223,7 @@ func credentialsOf(name string, profile section) (*credentials.Credentials, erro
 	origin := "the environment"
 	if id == "" && secret == "" {
 		if profile["role_arn"] != "" {
-			return nil, clierr.WithHint(fmt.Errorf("the AWS profile %q assumes a role, which is not supported", name),
+			return nil, cause.WithHint(fmt.Errorf("the AWS profile %q assumes a role, which is not supported", name),
 				`put its keys into the environment first: eval "$(aws configure export-credentials --format env)"`)
 		}
 		id, secret, token = profile["aws_access_key_id"], profile["aws_secret_access_key"], profile["aws_session_token"]

@@ -17,7 +17,6 @@ import (
 	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/base/location"
 	"github.com/meshnode/meshnode/internal/base/stream"
-	"github.com/meshnode/meshnode/internal/cli/clierr"
 )
 
 // maxUploads bounds the objects that PutAll writes at once.
@@ -133,7 +132,7 @@ func (t Target) PutAll(ctx context.Context, files []File, replace bool, report a
 	err := group.Wait()
 	if err == nil && len(links) > 0 {
 		err = t.errorf(fmt.Errorf("%w, such as %q (%d in all)", ErrLink, links[0], len(links)))
-		err = clierr.WithHint(err, "all other files were uploaded")
+		err = cause.WithHint(err, "all other files were uploaded")
 	}
 	return tally.sent, err
 }

@@ -16,7 +16,6 @@ import (
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/base/location"
-	"github.com/meshnode/meshnode/internal/cli/clierr"
 )
 
 const (
@@ -187,7 +186,7 @@ func (f *webFile) get(ctx context.Context, offset int64, v Version) (response, e
 	}
 	found, err := f.responseOf(r)
 	if err == nil && found.version.Size < 0 && !slices.Contains(r.TransferEncoding, "chunked") {
-		err = clierr.WithHint(errors.New("the server does not say where the file ends, so a part could pass for all of it"), pipeHint)
+		err = cause.WithHint(errors.New("the server does not say where the file ends, so a part could pass for all of it"), pipeHint)
 	}
 	if err == nil && offset == 0 {
 		err = f.refuseWebPage(&found, r.Header.Get("Content-Type"))

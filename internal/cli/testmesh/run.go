@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/meshnode/meshnode/internal/base/lifetime"
+	"github.com/meshnode/meshnode/internal/base/quantity"
 	"github.com/meshnode/meshnode/internal/cli/node/config"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/internal/server/nodeapi"
@@ -50,7 +51,7 @@ func Run(ctx context.Context, home config.Home, o *Options, out io.Writer) (err 
 	}
 	defer server.Close()
 	if !o.JSON {
-		fmt.Fprintf(out, "%s up and connected after %s\n", render.Count(o.Nodes, "node"), render.Duration(time.Since(began)))
+		fmt.Fprintf(out, "%s up and connected after %s\n", quantity.Count(o.Nodes, "node"), render.Duration(time.Since(began)))
 		fmt.Fprintf(out, "talk to the first one with:  %s peer ls\nstop with Ctrl-C\n", home.Command())
 	}
 	tell := o.newEventPrinter(net, began, out)

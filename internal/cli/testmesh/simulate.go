@@ -7,6 +7,7 @@ import (
 	"io"
 	"time"
 
+	"github.com/meshnode/meshnode/internal/base/quantity"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/testnet"
 )
@@ -21,7 +22,7 @@ func Simulate(ctx context.Context, o *Options, out io.Writer) error {
 		return err
 	})
 	if err == nil && !o.JSON {
-		fmt.Fprintf(out, "%s of %s took %s\n", render.Duration(o.Length), render.Count(o.Nodes, "node"), render.Duration(time.Since(began)))
+		fmt.Fprintf(out, "%s of %s took %s\n", render.Duration(o.Length), quantity.Count(o.Nodes, "node"), render.Duration(time.Since(began)))
 	}
 	if verdict != "" && !o.JSON {
 		fmt.Fprintln(out, verdict)
@@ -45,7 +46,7 @@ func (o *Options) simulateVirtual(interrupted func() error, out io.Writer) (verd
 	}
 	defer func() { err = errors.Join(err, net.Close()) }()
 	if !o.JSON {
-		fmt.Fprintf(out, "%s connected after %s; all times are virtual\n", render.Count(o.Nodes, "node"), render.Duration(time.Since(began)))
+		fmt.Fprintf(out, "%s connected after %s; all times are virtual\n", quantity.Count(o.Nodes, "node"), render.Duration(time.Since(began)))
 	}
 	tell := o.newEventPrinter(net, began, out)
 	wait := func(ctx context.Context) error {
@@ -66,7 +67,7 @@ func (o *Options) simulateVirtual(interrupted func() error, out io.Writer) (verd
 func (o *Options) summary(ctx context.Context, t *eventPrinter) (verdict string, err error) {
 	if !o.JSON {
 		fmt.Fprintf(t.out, "nodes saw others suspect %s, dead %s, and alive again %s\n",
-			render.Count(t.seen[testnet.SawSuspect], "time"), render.Count(t.seen[testnet.SawDead], "time"), render.Count(t.seen[testnet.SawAlive], "time"))
+			quantity.Count(t.seen[testnet.SawSuspect], "time"), quantity.Count(t.seen[testnet.SawDead], "time"), quantity.Count(t.seen[testnet.SawAlive], "time"))
 	}
 	ctx, cancel := context.WithTimeout(ctx, convergeTimeout)
 	defer cancel()

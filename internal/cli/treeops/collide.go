@@ -9,10 +9,11 @@ import (
 	"path"
 	"path/filepath"
 
+	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/base/filetree"
 	"github.com/meshnode/meshnode/internal/base/localfile"
 	"github.com/meshnode/meshnode/internal/base/shellword"
-	"github.com/meshnode/meshnode/internal/cli/clierr"
+	"github.com/meshnode/meshnode/internal/base/termtext"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/internal/server/localapi"
 	"github.com/meshnode/meshnode/node"
@@ -75,7 +76,7 @@ func CheckFolding(sources []string, dir string) error {
 	var names filetree.Names
 	for _, src := range sources {
 		if err := names.Add(localfile.Join(dir, path.Base(src))); err != nil {
-			return clierr.WithHint(err, "nothing was changed; give each a different target, in separate commands")
+			return cause.WithHint(err, "nothing was changed; give each a different target, in separate commands")
 		}
 	}
 	return nil
@@ -121,7 +122,7 @@ func checkGroup(group []string, list ListFunc) error {
 		if first == "" {
 			first = src
 		} else if !allDirs {
-			return clierr.WithHint(fmt.Errorf("%s would overwrite %s: both have the same destination", render.Printable(src), render.Printable(first)),
+			return cause.WithHint(fmt.Errorf("%s would overwrite %s: both have the same destination", termtext.Printable(src), termtext.Printable(first)),
 				"nothing was changed; give each a different target, in separate commands")
 		}
 		contents = append(contents, entries...)
@@ -147,7 +148,7 @@ func CheckConflictTarget(ctx context.Context, t *localapi.Tree, sources []string
 		}
 		original, _ := node.ConflictOf(from.Path)
 		if to, err := t.Stat(ctx, target); err == nil && to.Kind == node.KindFolder && to.Path == original {
-			return clierr.WithHint(fmt.Errorf("%s is a folder, so the conflict file cannot replace it", render.Printable(target)),
+			return cause.WithHint(fmt.Errorf("%s is a folder, so the conflict file cannot replace it", termtext.Printable(target)),
 				fmt.Sprintf("nothing was changed; move the file to another name, "+
 					"or into the folder with the target %s, or move the folder away first", shellword.Path(target+"/")))
 		}

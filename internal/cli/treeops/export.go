@@ -9,7 +9,7 @@ import (
 	"path"
 
 	"github.com/meshnode/meshnode/api"
-	"github.com/meshnode/meshnode/internal/cli/clierr"
+	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/cli/remote"
 	"github.com/meshnode/meshnode/internal/core/data/unixfs"
 	"github.com/meshnode/meshnode/internal/server/localapi"
@@ -45,7 +45,7 @@ func Export(ctx context.Context, t *localapi.Tree, name string, to remote.Target
 		done, err = to.PutAll(ctx, files, force, report)
 	}
 	if errors.Is(err, fs.ErrExist) {
-		return done, clierr.WithHint(err, "--force replaces objects and resumes an interrupted get")
+		return done, cause.WithHint(err, "--force replaces objects and resumes an interrupted get")
 	}
 	if err != nil && done.Files > 0 && !errors.Is(err, remote.ErrLink) {
 		PrintResumeHint("get", top.Path+"/.", to.String())

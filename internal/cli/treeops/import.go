@@ -11,9 +11,9 @@ import (
 	"strings"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/base/location"
 	"github.com/meshnode/meshnode/internal/cli/args/input"
-	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/remote"
 	"github.com/meshnode/meshnode/internal/cli/ui/progress"
 	"github.com/meshnode/meshnode/internal/server/localapi"
@@ -166,7 +166,7 @@ func writeFrom(ctx context.Context, tree *localapi.Tree, info api.FileInfo, cont
 // claim fails if an earlier URL has the same destination.
 func (m *Importer) claim(name, url string) error {
 	if first, taken := m.written[name]; taken {
-		return clierr.WithHint(fmt.Errorf("%s would overwrite %s: both have the same destination", url, first),
+		return cause.WithHint(fmt.Errorf("%s would overwrite %s: both have the same destination", url, first),
 			"give each a different target, in separate commands")
 	}
 	if m.written == nil {

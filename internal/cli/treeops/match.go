@@ -12,9 +12,9 @@ import (
 	"path"
 	"strings"
 
+	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/base/quantity"
 	"github.com/meshnode/meshnode/internal/base/shellword"
-	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/server/localapi"
 	"github.com/meshnode/meshnode/node"
 )
@@ -55,7 +55,7 @@ func expandAll(ctx context.Context, t *localapi.Tree, args []string, allowBracke
 			return nil, err
 		}
 		if byBrackets && !allowBrackets {
-			return nil, clierr.WithHint(
+			return nil, cause.WithHint(
 				fmt.Errorf("%s does not exist, but as a pattern it matches %s", arg, quantity.JoinUpTo(found, ", ", 1)),
 				"rm and mv expand [...] only in a name that also has * or ?; name the paths instead. To list them: meshnode fs stat "+shellword.Path(arg))
 		}

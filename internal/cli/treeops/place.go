@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/meshnode/meshnode/internal/cli/clierr"
+	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/server/localapi"
 	"github.com/meshnode/meshnode/node"
 )
@@ -37,7 +37,7 @@ func CheckAbsent(ctx context.Context, t *localapi.Tree, name string, force bool)
 	}
 	switch _, err := t.Stat(ctx, name); {
 	case err == nil:
-		return clierr.WithHint(fmt.Errorf("%s: already exists", name), "nothing was changed; -f replaces a file")
+		return cause.WithHint(fmt.Errorf("%s: already exists", name), "nothing was changed; -f replaces a file")
 	case errors.Is(err, fs.ErrNotExist):
 		return nil
 	default:
@@ -86,7 +86,7 @@ func Remove(ctx context.Context, t *localapi.Tree, name string, recursive, perma
 	case err != nil:
 		return err
 	case info.Kind == node.KindFolder && !recursive:
-		return clierr.WithHint(fmt.Errorf("%s is a folder", name), "add -r to remove folders")
+		return cause.WithHint(fmt.Errorf("%s is a folder", name), "add -r to remove folders")
 	case permanent:
 		return t.RemovePermanently(ctx, name, recursive)
 	}

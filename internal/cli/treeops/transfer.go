@@ -11,12 +11,12 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/base/localfile"
 	"github.com/meshnode/meshnode/internal/base/location"
 	"github.com/meshnode/meshnode/internal/base/shellword"
+	"github.com/meshnode/meshnode/internal/base/termtext"
 	"github.com/meshnode/meshnode/internal/cli/args/pathcheck"
-	"github.com/meshnode/meshnode/internal/cli/clierr"
-	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/internal/server/localapi"
 	"github.com/meshnode/meshnode/node"
 )
@@ -68,7 +68,7 @@ func Download(ctx context.Context, t *localapi.Tree, name, to string, force bool
 	}
 	done, err := t.Get(ctx, name, to, force, moved)
 	if errors.Is(err, fs.ErrExist) {
-		return done, clierr.WithHint(fmt.Errorf("%s: already exists", to), "nothing was changed; --force replaces files and resumes an interrupted get")
+		return done, cause.WithHint(fmt.Errorf("%s: already exists", to), "nothing was changed; --force replaces files and resumes an interrupted get")
 	}
 	interrupted := err != nil && !errors.Is(err, node.ErrInput)
 	if interrupted && isLocalDir(to) {
@@ -86,5 +86,5 @@ func isLocalDir(name string) bool {
 // original command would nest the source inside the directory, which now exists.
 func PrintResumeHint(command, from, to string) {
 	fmt.Fprintf(os.Stderr, "meshnode: the files transferred so far are in %s; resume with: meshnode fs %s --force %s %s\n",
-		render.Printable(to), command, shellword.Path(from), shellword.Path(to))
+		termtext.Printable(to), command, shellword.Path(from), shellword.Path(to))
 }

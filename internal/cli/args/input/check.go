@@ -12,14 +12,14 @@ import (
 	"strings"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/base/disk"
 	"github.com/meshnode/meshnode/internal/base/localfile"
 	"github.com/meshnode/meshnode/internal/base/location"
+	"github.com/meshnode/meshnode/internal/base/quantity"
 	"github.com/meshnode/meshnode/internal/base/shellword"
 	"github.com/meshnode/meshnode/internal/cli/args/pathcheck"
 	"github.com/meshnode/meshnode/internal/cli/args/resolve"
-	"github.com/meshnode/meshnode/internal/cli/clierr"
-	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/internal/core/data/meshfs/treewalk"
 	"github.com/meshnode/meshnode/internal/server/localapi"
 )
@@ -38,7 +38,7 @@ func Check(in string) error {
 		return resolve.PathError(in, id)
 	}
 	if errors.Is(err, fs.ErrNotExist) && strings.HasPrefix(in, "/") {
-		return clierr.WithHint(err, "this is a local path; for the shared tree, write "+render.ShellQuote(api.TreePrefix+in))
+		return cause.WithHint(err, "this is a local path; for the shared tree, write "+shellword.Quote(api.TreePrefix+in))
 	}
 	return err
 }
@@ -67,7 +67,7 @@ func CheckEncoding(inputs []string) error {
 }
 
 func wideError(what, path string) error {
-	return clierr.WithHint(fmt.Errorf("%s is UTF-16 or UTF-32 text, which cannot be compared as bytes", what),
+	return cause.WithHint(fmt.Errorf("%s is UTF-16 or UTF-32 text, which cannot be compared as bytes", what),
 		"convert it first: iconv -f UTF-16 -t UTF-8 "+shellword.Path(path))
 }
 
@@ -96,7 +96,7 @@ func CheckProgram(p *api.ProgramSpec) error {
 	}
 	magic, err := disk.ReadHead(p.Path, int64(len(wasmMagic)))
 	if err == nil && string(magic) != wasmMagic {
-		return clierr.WithHint(fmt.Errorf("%s is not a WebAssembly module", p.Path),
+		return cause.WithHint(fmt.Errorf("%s is not a WebAssembly module", p.Path),
 			"build one with: GOOS=wasip1 GOARCH=wasm go build -o x.wasm; or pass the .go file itself")
 	}
 	return err
@@ -162,6 +162,6 @@ func NoteLinks(ctx context.Context, tree treewalk.Lister, stderr io.Writer, inpu
 		n += countLinks(ctx, tree, *list)
 	}
 	if n > 0 {
-		fmt.Fprintf(stderr, "meshnode: note: skipped %s in the inputs; each file is read once, under its own name\n", render.Count(n, "symbolic link"))
+		fmt.Fprintf(stderr, "meshnode: note: skipped %s in the inputs; each file is read once, under its own name\n", quantity.Count(n, "symbolic link"))
 	}
 }

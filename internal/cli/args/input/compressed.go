@@ -6,7 +6,7 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/meshnode/meshnode/internal/cli/clierr"
+	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/cli/remote"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -40,7 +40,7 @@ func (f *Fetcher) addSuffixes(fetched *Fetched, objects []remote.Object) (err er
 		o, file := &objects[i], &fetched.Files[i]
 		suffix, isSupported := suffixes[o.Compression]
 		if o.Compression != "" && !isSupported {
-			return clierr.WithHint(fmt.Errorf("%q has Content-Encoding: %s, which jobs cannot read", o.URL, o.Compression),
+			return cause.WithHint(fmt.Errorf("%q has Content-Encoding: %s, which jobs cannot read", o.URL, o.Compression),
 				"download and decompress it first")
 		}
 		if file.Size > 0 && !strings.HasSuffix(o.Name, suffix) {
@@ -48,7 +48,7 @@ func (f *Fetcher) addSuffixes(fetched *Fetched, objects []remote.Object) (err er
 			renamed = true
 		}
 		if _, taken := known[o.Name]; taken {
-			return clierr.WithHint(fmt.Errorf("two compressed objects would both be read as %q", o.Name), "give each its own URL")
+			return cause.WithHint(fmt.Errorf("two compressed objects would both be read as %q", o.Name), "give each its own URL")
 		}
 		o.Size = file.Size
 		file.Path = o.Name

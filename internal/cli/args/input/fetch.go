@@ -11,8 +11,8 @@ import (
 	"slices"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/base/location"
-	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/remote"
 	"github.com/meshnode/meshnode/internal/cli/ui/progress"
 	"github.com/meshnode/meshnode/internal/core/data/fileset"
@@ -143,7 +143,7 @@ func (f *Fetcher) store(objects []remote.Object, known map[string]protocol.CID) 
 		return nil
 	})
 	if err == nil && !root.Defined() {
-		err = clierr.WithHint(errors.New("URLs cannot be read while a node runs an earlier release"), "update it, or download the files first")
+		err = cause.WithHint(errors.New("URLs cannot be read while a node runs an earlier release"), "update it, or download the files first")
 	}
 	return root, err
 }

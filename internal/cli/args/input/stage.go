@@ -20,7 +20,7 @@ import (
 
 	"github.com/meshnode/meshnode/internal/base/disk"
 	"github.com/meshnode/meshnode/internal/base/localfile"
-	"github.com/meshnode/meshnode/internal/cli/ui/render"
+	"github.com/meshnode/meshnode/internal/base/termtext"
 )
 
 // The arguments that name standard input and standard output.
@@ -115,7 +115,7 @@ func isOwnDescriptor(path string) bool {
 func stageFile(ctx context.Context, dir string, stdin io.Reader, in, target string) (string, error) {
 	name := "stdin"
 	if in != Stdin {
-		name = render.Printable(filepath.Base(in))
+		name = termtext.Printable(filepath.Base(in))
 	}
 	path := filepath.Join(dir, name)
 	if err := os.Mkdir(dir, 0o700); err != nil {

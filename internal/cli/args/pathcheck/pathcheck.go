@@ -17,7 +17,6 @@ import (
 	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/base/location"
 	"github.com/meshnode/meshnode/internal/base/shellword"
-	"github.com/meshnode/meshnode/internal/cli/clierr"
 )
 
 // Exists returns a clear error for a missing path, without a round trip to the node.
@@ -29,7 +28,7 @@ func IsFile(path string) error { return location.CheckFile(path) }
 // IsNew returns an error if path exists or its directory does not.
 func IsNew(path string) error {
 	if _, err := os.Lstat(path); err == nil {
-		return clierr.WithHint(fmt.Errorf("%s already exists", path), "use a new path, or move the existing one away; nothing was overwritten")
+		return cause.WithHint(fmt.Errorf("%s already exists", path), "use a new path, or move the existing one away; nothing was overwritten")
 	}
 	return ParentExists(path)
 }
@@ -39,7 +38,7 @@ func ParentExists(path string) error {
 	dir := filepath.Dir(path)
 	info, err := os.Stat(dir)
 	if err != nil || !info.IsDir() {
-		return clierr.WithHint(fmt.Errorf("%s: directory %s does not exist", path, dir), "create it first: mkdir -p "+shellword.Path(dir))
+		return cause.WithHint(fmt.Errorf("%s: directory %s does not exist", path, dir), "create it first: mkdir -p "+shellword.Path(dir))
 	}
 	return nil
 }
@@ -77,5 +76,5 @@ func HintMissingParent(err error, dst string) error {
 	if !errors.Is(err, fs.ErrNotExist) || !errors.As(err, &at) || at.Path != directory {
 		return err
 	}
-	return clierr.WithHint(Simplify(err), "create the folder first: meshnode fs mkdir -p "+shellword.Path(directory))
+	return cause.WithHint(Simplify(err), "create the folder first: meshnode fs mkdir -p "+shellword.Path(directory))
 }

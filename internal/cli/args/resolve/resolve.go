@@ -14,7 +14,8 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/api"
-	"github.com/meshnode/meshnode/internal/cli/clierr"
+	"github.com/meshnode/meshnode/internal/base/cause"
+	"github.com/meshnode/meshnode/internal/base/shellword"
 	"github.com/meshnode/meshnode/internal/cli/jobs/result"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/internal/server/localapi"
@@ -32,7 +33,7 @@ func CID(text string) (protocol.CID, error) {
 	}
 	err = fmt.Errorf("%q is %w", text, protocol.ErrCID)
 	if strings.HasPrefix(text, "/") {
-		return "", clierr.WithHint(err, "for a path in the shared tree, use: meshnode fs cat "+render.ShellQuote(text)+", fs get or fs stat")
+		return "", cause.WithHint(err, "for a path in the shared tree, use: meshnode fs cat "+shellword.Quote(text)+", fs get or fs stat")
 	}
 	return "", err
 }
@@ -47,7 +48,7 @@ func CIDWithPath(text string) (protocol.CID, bool) {
 
 // PathError returns the error for a CID that is combined with a path.
 func PathError(text string, id protocol.CID) error {
-	return clierr.WithHint(fmt.Errorf("%q: a CID cannot be combined with a path", text),
+	return cause.WithHint(fmt.Errorf("%q: a CID cannot be combined with a path", text),
 		"download the whole folder with: meshnode get "+id.String()+" -o PATH; or use the file's own CID, which meshnode add FILE prints")
 }
 
@@ -62,15 +63,15 @@ func File(ctx context.Context, c *localapi.Client, text string) (protocol.CID, e
 	}
 	job, err := Job(ctx, c, text, api.UseRead, os.Stderr)
 	if err != nil {
-		return "", clierr.WithHint(err, "use a CID (meshnode add prints one) or a job (list them with: meshnode job ls)")
+		return "", cause.WithHint(err, "use a CID (meshnode add prints one) or a job (list them with: meshnode job ls)")
 	}
 	switch st, err := c.JobStatus(ctx, job); {
 	case err != nil:
 		return "", err
 	case !result.Available(st):
-		return "", clierr.WithHint(fmt.Errorf("job %s is %s and has no result", job, st.State), "wait for it with: meshnode job wait "+job.String())
+		return "", cause.WithHint(fmt.Errorf("job %s is %s and has no result", job, st.State), "wait for it with: meshnode job wait "+job.String())
 	case st.Commands:
-		return "", clierr.WithHint(fmt.Errorf("job %s was run by each, so its result is not a single file", job),
+		return "", cause.WithHint(fmt.Errorf("job %s was run by each, so its result is not a single file", job),
 			"store its output with: meshnode job result "+job.String()+" | meshnode fs put - PATH")
 	default:
 		return st.Root, nil

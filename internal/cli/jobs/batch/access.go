@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/base/lifetime"
-	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/jobs/enter"
 	"github.com/meshnode/meshnode/internal/server/localapi"
 	"github.com/meshnode/meshnode/protocol"
@@ -97,7 +97,7 @@ func abandon(ctx context.Context, c *localapi.Client, id protocol.CID, err error
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cancelTimeout)
 	defer cancel()
 	if failed := c.Cancel(ctx, id); failed != nil && !errors.Is(failed, api.ErrEnded) {
-		return clierr.WithHint(err, fmt.Sprintf("the job could not be cancelled (%v); try: meshnode job cancel %s", failed, id))
+		return cause.WithHint(err, fmt.Sprintf("the job could not be cancelled (%v); try: meshnode job cancel %s", failed, id))
 	}
-	return clierr.WithHint(err, "the shell's job was cancelled")
+	return cause.WithHint(err, "the shell's job was cancelled")
 }

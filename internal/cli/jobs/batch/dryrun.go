@@ -11,7 +11,6 @@ import (
 	"github.com/meshnode/meshnode/internal/cli/frontend/pipeline"
 	"github.com/meshnode/meshnode/internal/cli/frontend/script"
 	"github.com/meshnode/meshnode/internal/cli/ui/notice"
-	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -29,12 +28,12 @@ func dryRun(ctx context.Context, steps *pipeline.Steps, plan pipeline.Plan, job 
 
 // reservation describes the job's tasks, and what each of them reserves.
 func reservation(job *script.Options) string {
-	tasks := render.Count(max(1, len(job.Array.Indexes)), "task")
+	tasks := quantity.Count(max(1, len(job.Array.Indexes)), "task")
 	if job.Spec.Kind().Traits().Replicas {
-		tasks = "up to " + render.Count(job.Spec.Service.Max, "replica")
+		tasks = "up to " + quantity.Count(job.Spec.Service.Max, "replica")
 	}
 	need := job.Spec.Require
-	parts := []string{render.Count(cmp.Or(need.Cores, 1), "CPU")}
+	parts := []string{quantity.Count(cmp.Or(need.Cores, 1), "CPU")}
 	if memory := max(need.Memory, job.Spec.Memory); memory > 0 {
 		parts = append(parts, quantity.FormatBytes(memory)+" of memory")
 	}
@@ -51,5 +50,5 @@ func describeGPUs(need protocol.Require) string {
 	case need.MilliGPUs%protocol.WholeGPU != 0:
 		return quantity.FormatGPUs(need.MilliGPUs) + " of a GPU"
 	}
-	return render.Count(need.MilliGPUs/protocol.WholeGPU, "GPU")
+	return quantity.Count(need.MilliGPUs/protocol.WholeGPU, "GPU")
 }

@@ -10,8 +10,8 @@ import (
 	"slices"
 
 	"github.com/meshnode/meshnode/api"
-	"github.com/meshnode/meshnode/internal/cli/clierr"
-	"github.com/meshnode/meshnode/internal/cli/ui/render"
+	"github.com/meshnode/meshnode/internal/base/cause"
+	"github.com/meshnode/meshnode/internal/base/termtext"
 	"github.com/meshnode/meshnode/internal/compat/slurm"
 	"github.com/meshnode/meshnode/internal/core/task/image"
 	"github.com/meshnode/meshnode/internal/feature/commands/command"
@@ -41,8 +41,8 @@ func localImage(ctx context.Context, c *localapi.Client, img *api.Image, nodeDir
 	}
 	p := image.Platform(img, runtime.GOARCH)
 	if p == nil || runtime.GOOS != "linux" {
-		err := fmt.Errorf("the job's image %s cannot run on this machine, which is %s/%s", render.Printable(img.Reference), runtime.GOOS, runtime.GOARCH)
-		return nil, nil, clierr.WithHint(err, "open a shell in it on a node with: meshnode shell --image IMAGE")
+		err := fmt.Errorf("the job's image %s cannot run on this machine, which is %s/%s", termtext.Printable(img.Reference), runtime.GOOS, runtime.GOARCH)
+		return nil, nil, cause.WithHint(err, "open a shell in it on a node with: meshnode shell --image IMAGE")
 	}
 	open := func(ctx context.Context, l api.ImageLayer) (io.ReadCloser, error) {
 		r, w := io.Pipe()
@@ -51,7 +51,7 @@ func localImage(ctx context.Context, c *localapi.Client, img *api.Image, nodeDir
 	}
 	root, release, err := imagecache.New(imagecache.Config{NodeDir: nodeDir}).Provide(ctx, img.Reference, p.Layers, open)
 	if err != nil {
-		return nil, nil, fmt.Errorf("unpacking the image %s: %w", render.Printable(img.Reference), err)
+		return nil, nil, fmt.Errorf("unpacking the image %s: %w", termtext.Printable(img.Reference), err)
 	}
 	process := image.ProcessOf(p)
 	return &command.Image{

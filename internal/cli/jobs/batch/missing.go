@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/meshnode/meshnode/internal/cli/ui/render"
+	"github.com/meshnode/meshnode/internal/base/termtext"
 	"github.com/meshnode/meshnode/internal/core/task/shellcmd"
 )
 
@@ -33,11 +33,11 @@ func (w *waiter) missingProgramHint() string {
 	place, remedy := "the worker", "install it there"
 	img := w.job.Spec.Image
 	if img != nil {
-		place, remedy = "the image "+render.Printable(img.Reference), "choose another image"
+		place, remedy = "the image "+termtext.Printable(img.Reference), "choose another image"
 	}
 	switch interpreter := w.job.InterpreterOf(w.stderr.absent); {
 	case interpreter != "":
-		return place + " lacks " + render.Printable(interpreter) + ", which the script's first line names: change that line, or " + remedy
+		return place + " lacks " + termtext.Printable(interpreter) + ", which the script's first line names: change that line, or " + remedy
 	case slices.Contains(engines, w.stderr.absent):
 		return "to run in a container, submit the script with --image IMAGE, and call its programs without " + w.stderr.absent
 	case w.first.Status() != statusNotFound:

@@ -6,9 +6,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/meshnode/meshnode/internal/cli/clierr"
+	"github.com/meshnode/meshnode/internal/base/cause"
+	"github.com/meshnode/meshnode/internal/base/shellword"
 	"github.com/meshnode/meshnode/internal/cli/frontend/script"
-	"github.com/meshnode/meshnode/internal/cli/ui/render"
 )
 
 // explainNoScript adds a hint to script.ErrNoScript. It returns any other error unchanged.
@@ -17,11 +17,11 @@ func explainNoScript(err error, words []string) error {
 	case !errors.Is(err, script.ErrNoScript):
 		return err
 	case words[0] == "all":
-		return clierr.WithHint(err, "the value of --project needs an equals sign: --project=all")
+		return cause.WithHint(err, "the value of --project needs an equals sign: --project=all")
 	case script.IsVolume(words[0]): // to sbatch, -v means --verbose
-		return clierr.WithHint(err, script.VolumeAdvice)
+		return cause.WithHint(err, script.VolumeAdvice)
 	}
-	return clierr.WithHint(err, "to run a program that is installed on the nodes, put -- before it: "+asCommand(os.Args[1:], words))
+	return cause.WithHint(err, "to run a program that is installed on the nodes, put -- before it: "+asCommand(os.Args[1:], words))
 }
 
 // asCommand returns a command line of submit with -- before its words, which are the last of its arguments.
@@ -32,7 +32,7 @@ func asCommand(args, words []string) string {
 	}
 	line := "meshnode"
 	for _, word := range slices.Concat(options, []string{"--"}, words) {
-		line += " " + render.ShellQuote(word)
+		line += " " + shellword.Quote(word)
 	}
 	return line
 }

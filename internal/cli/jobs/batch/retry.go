@@ -10,8 +10,9 @@ import (
 	"time"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/base/quantity"
-	"github.com/meshnode/meshnode/internal/cli/clierr"
+	"github.com/meshnode/meshnode/internal/base/termtext"
 	"github.com/meshnode/meshnode/internal/cli/frontend/pipeline"
 	"github.com/meshnode/meshnode/internal/cli/jobs/submit"
 	"github.com/meshnode/meshnode/internal/cli/ui/advice"
@@ -62,15 +63,15 @@ func explainDelay(plan pipeline.RetryPlan, stderr io.Writer) {
 
 // describeRetry says what runs again, and with which files.
 func describeRetry(plan pipeline.RetryPlan, retried api.Retried, stderr io.Writer) {
-	text := fmt.Sprintf("rerunning %d of %s", retried.Commands, render.Count(retried.Commands+retried.Kept, "command"))
+	text := fmt.Sprintf("rerunning %d of %s", retried.Commands, quantity.Count(retried.Commands+retried.Kept, "command"))
 	if len(retried.Replaced) > 0 {
-		text += " with a new " + render.Printable(strings.Join(retried.Replaced, ", "))
+		text += " with a new " + termtext.Printable(strings.Join(retried.Replaced, ", "))
 	}
 	fmt.Fprintf(stderr, "meshnode: %s; the new job's result will be complete: meshnode job result %s\n", text, retried.Job)
 
-	saved := render.Count(retried.Checkpoints, "checkpoint")
+	saved := quantity.Count(retried.Checkpoints, "checkpoint")
 	if plan.Spec.Previous {
-		saved = render.Count(retried.Checkpoints, "previous checkpoint")
+		saved = quantity.Count(retried.Checkpoints, "previous checkpoint")
 	}
 	if retried.Resumed {
 		fmt.Fprintf(stderr, "meshnode: resuming from %s; to start over instead, cancel the new job and pass --resume=false\n", saved)
@@ -82,7 +83,7 @@ func describeRetry(plan pipeline.RetryPlan, retried api.Retried, stderr io.Write
 	}
 	if len(retried.Shadowed) > 0 {
 		fmt.Fprintf(stderr, "meshnode: warning: the retry gets the checkpoint's version of %s; to replace a file there too, "+
-			"cancel the new job, and give --file that file instead of its directory\n", render.Printable(quantity.JoinUpTo(retried.Shadowed, ", ", maxShadowed)))
+			"cancel the new job, and give --file that file instead of its directory\n", termtext.Printable(quantity.JoinUpTo(retried.Shadowed, ", ", maxShadowed)))
 	}
 	for _, gone := range retried.Without {
 		fmt.Fprintf(stderr, "meshnode: warning: job %s was removed or has expired, so the retry lacks any files that it returned\n", gone)
@@ -92,7 +93,7 @@ func describeRetry(plan pipeline.RetryPlan, retried api.Retried, stderr io.Write
 func waitForRetry(ctx context.Context, c *localapi.Client, job protocol.CID, stderr *os.File) error {
 	st, err := submit.Wait(ctx, c, job, stderr)
 	if err != nil && ctx.Err() != nil {
-		return clierr.WithHint(err, "the job is still running; wait again with: meshnode job wait "+job.String())
+		return cause.WithHint(err, "the job is still running; wait again with: meshnode job wait "+job.String())
 	}
 	if err = cmp.Or(err, advice.CommandsError(st)); err == nil {
 		fmt.Fprintf(stderr, "meshnode: fetch its output and any returned files with: meshnode job result %s --files DIR\n", job)

@@ -6,6 +6,8 @@ import (
 	"io"
 	"time"
 
+	"github.com/meshnode/meshnode/internal/base/quantity"
+	"github.com/meshnode/meshnode/internal/base/termtext"
 	"github.com/meshnode/meshnode/internal/cli/args/resolve"
 	"github.com/meshnode/meshnode/internal/cli/frontend/pipeline"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
@@ -19,13 +21,13 @@ func describeStart(d *pipeline.Description, w io.Writer) {
 	switch {
 	case schedule.Repeats():
 		starts := schedule.Starts()
-		fmt.Fprintf(w, "meshnode: schedule %s; the next run is on %s\n", render.Printable(schedule.Cron), format(schedule.Begin))
+		fmt.Fprintf(w, "meshnode: schedule %s; the next run is on %s\n", termtext.Printable(schedule.Cron), format(schedule.Begin))
 		fmt.Fprintf(w, "meshnode: it ends on %s, after %s, and keeps the logs and files of the last %d\n",
-			format(time.Unix(starts[len(starts)-1], 0)), render.Count(len(starts), "run"), schedule.Keep)
+			format(time.Unix(starts[len(starts)-1], 0)), quantity.Count(len(starts), "run"), schedule.Keep)
 	case !schedule.IsZero():
 		fmt.Fprintf(w, "meshnode: the job starts on %s, or later if no node has room\n", format(schedule.Begin))
 	case d.Begin != "" && d.Begin != "now":
-		fmt.Fprintf(w, "meshnode: the job starts at once, because --begin %s has passed\n", render.Printable(d.Begin))
+		fmt.Fprintf(w, "meshnode: the job starts at once, because --begin %s has passed\n", termtext.Printable(d.Begin))
 	}
 }
 

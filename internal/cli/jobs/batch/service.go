@@ -6,8 +6,8 @@ import (
 	"io"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/base/lifetime"
-	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/jobs/enter"
 	"github.com/meshnode/meshnode/internal/cli/jobs/submit"
 	"github.com/meshnode/meshnode/internal/cli/ui/advice"
@@ -22,10 +22,10 @@ func followService(ctx context.Context, c *localapi.Client, id protocol.CID, std
 		st, err := followVersion(ctx, c, id, stdout, stderr)
 		switch {
 		case ctx.Err() != nil:
-			return clierr.WithHint(context.Cause(ctx), fmt.Sprintf("the service continues in the mesh\n"+
+			return cause.WithHint(context.Cause(ctx), fmt.Sprintf("the service continues in the mesh\n"+
 				"reach it with: meshnode forward %[1]s\nend it with: meshnode job cancel %[1]s", id))
 		case err != nil:
-			return clierr.WithHint(err, "the service is not affected; see it with: meshnode job status "+id.String())
+			return cause.WithHint(err, "the service is not affected; see it with: meshnode job status "+id.String())
 		case !render.WasReplaced(st):
 			return submit.EndReport(ctx, c, id, advice.JobError(st), stderr)
 		}

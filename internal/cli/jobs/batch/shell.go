@@ -15,11 +15,11 @@ import (
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/filetree"
 	"github.com/meshnode/meshnode/internal/base/shellword"
+	"github.com/meshnode/meshnode/internal/base/termtext"
 	"github.com/meshnode/meshnode/internal/cli/args/pathcheck"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/frontend/pipeline"
 	"github.com/meshnode/meshnode/internal/cli/jobs/result"
-	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/internal/core/data/fileset"
 	"github.com/meshnode/meshnode/internal/core/task/shellcmd"
 	"github.com/meshnode/meshnode/internal/core/task/workspace"
@@ -195,7 +195,7 @@ func introduce(stderr io.Writer, t api.CommandTask, e *shellcmd.Command, dir str
 		redirect = ` < "$` + stdinVar + `"`
 	}
 	fmt.Fprintf(stderr, "meshnode: task %s is rebuilt in %s, %s\nmeshnode: its command is: %s\nmeshnode: run it with: %s -c \"$%s\"%s\n",
-		t.Task, render.Printable(dir), fate, render.Printable(shellcmd.Abbreviate(e.Command)), shellword.Quote(cmp.Or(e.Shell, "sh")), commandVar, redirect)
+		t.Task, termtext.Printable(dir), fate, termtext.Printable(shellcmd.Abbreviate(e.Command)), shellword.Quote(cmp.Or(e.Shell, "sh")), commandVar, redirect)
 }
 
 // runAttached runs a process on this one's standard streams.
@@ -209,7 +209,7 @@ func runAttached(cmd *exec.Cmd, layout *rootfs.Layout, stderr io.Writer) error {
 		return err
 	}
 	for _, r := range placement.Refused {
-		fmt.Fprintln(stderr, render.Printable("meshnode: warning: "+r.Path+" is this machine's, and not the task's copy, because "+r.Reason))
+		fmt.Fprintln(stderr, termtext.Printable("meshnode: warning: "+r.Path+" is this machine's, and not the task's copy, because "+r.Reason))
 	}
 	exited := make(chan error, 1)
 	go func() { exited <- cmd.Wait() }()

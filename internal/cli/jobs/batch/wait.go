@@ -11,7 +11,10 @@ import (
 	"sync"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/base/lifetime"
+	"github.com/meshnode/meshnode/internal/base/quantity"
+	"github.com/meshnode/meshnode/internal/base/termtext"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/frontend/script"
 	"github.com/meshnode/meshnode/internal/cli/jobs/effects"
@@ -93,13 +96,13 @@ func wait(ctx context.Context, c *localapi.Client, s submitted, stdout, stderr i
 	}
 	switch {
 	case ctx.Err() != nil:
-		return clierr.WithHint(context.Cause(ctx), interruptedHint(w.awaitSafety(ctx, id, stderr), id, files))
+		return cause.WithHint(context.Cause(ctx), interruptedHint(w.awaitSafety(ctx, id, stderr), id, files))
 	case advice.IsDisconnected(err):
 		return w.safety.Disconnected(err, id, files, "")
 	case err != nil:
-		return clierr.WithHint(err, fmt.Sprintf("the job is not affected; get its result with: meshnode job result %s%s", id, files))
+		return cause.WithHint(err, fmt.Sprintf("the job is not affected; get its result with: meshnode job result %s%s", id, files))
 	}
-	unwritten := clierr.WithHint(w.files.Err(), fmt.Sprintf("get them with: meshnode job result %s --files DIR", id))
+	unwritten := cause.WithHint(w.files.Err(), fmt.Sprintf("get them with: meshnode job result %s --files DIR", id))
 	failure := w.summarize(st)
 	hasFailed := st.State == protocol.StateFailed || w.failed > w.stopped
 	if hasFailed && !job.Spec.Access.Shell { // a shell's status is that of the user's last command
@@ -124,7 +127,7 @@ func (w *waiter) note(text string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.preparations.Clear()
-	fmt.Fprintln(w.stderr, "meshnode: "+render.Printable(text))
+	fmt.Fprintln(w.stderr, "meshnode: "+termtext.Printable(text))
 }
 
 // observe shows whether the job is safe, and what its workers are preparing.
@@ -149,7 +152,7 @@ func (w *waiter) console(task int) *console {
 		}
 		note := func(text string) {
 			w.preparations.Clear()
-			fmt.Fprintln(w.stderr, prefix+render.Printable(w.names.Replace(text)))
+			fmt.Fprintln(w.stderr, prefix+termtext.Printable(w.names.Replace(text)))
 		}
 		w.live[task] = newConsole(w.stdout, w.stderr, len(w.indexes) > 1, note)
 	}
@@ -250,7 +253,7 @@ func (w *waiter) summarize(st api.JobStatus) error {
 		if err := advice.JobError(st); err != nil {
 			return err
 		}
-		return clierr.WithHint(fmt.Errorf("the results of %s are out of reach", render.Count(missing, "task")),
+		return cause.WithHint(fmt.Errorf("the results of %s are out of reach", quantity.Count(missing, "task")),
 			"try again with: meshnode job result "+st.Job.String())
 	}
 	if w.first == nil {
@@ -259,20 +262,20 @@ func (w *waiter) summarize(st api.JobStatus) error {
 	if w.job.Spec.Access.Shell {
 		return shellError(w.first)
 	}
-	err := errors.New("the script failed: " + render.Printable(w.first.Text()))
+	err := errors.New("the script failed: " + termtext.Printable(w.first.Text()))
 	if len(w.indexes) > 0 {
 		err = fmt.Errorf("%d of %s failed; the first is index %d: %s",
-			w.failed, render.Count(len(w.indexes), "task"), w.first.Seq, render.Printable(w.first.Text()))
+			w.failed, quantity.Count(len(w.indexes), "task"), w.first.Seq, termtext.Printable(w.first.Text()))
 	}
 	hint := failureHint(st.Job.String(), w.first, w.stderr.failed && !w.hasEnv)
 	hint = cmp.Or(w.missingProgramHint(), w.stderr.missed.rankHint(w.job, w.returned), hint)
-	return clierr.WithStatus(clierr.WithHint(err, hint), w.first.Status())
+	return clierr.WithStatus(cause.WithHint(err, hint), w.first.Status())
 }
 
 // shellError returns the error for an interactive shell that did not succeed. An exit status alone is
 // usually that of the user's last command, and needs no message.
 func shellError(end *shellcmd.Outcome) error {
-	err := errors.New("the shell has ended: " + render.Printable(end.Text()))
+	err := errors.New("the shell has ended: " + termtext.Printable(end.Text()))
 	if end.Reason == "" && end.Signal == 0 && len(end.Missing) == 0 {
 		err = clierr.Printed(err)
 	}

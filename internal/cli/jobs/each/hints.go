@@ -12,8 +12,8 @@ import (
 
 	"github.com/meshnode/meshnode/internal/base/quantity"
 	"github.com/meshnode/meshnode/internal/base/shellword"
+	"github.com/meshnode/meshnode/internal/base/termtext"
 	"github.com/meshnode/meshnode/internal/cli/ui/advice"
-	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/internal/compat/parallel/bundle"
 	"github.com/meshnode/meshnode/internal/compat/parallel/plan"
 	"github.com/meshnode/meshnode/internal/core/data/unixfs"
@@ -59,18 +59,18 @@ func missingFile(p *plan.Plan, x *outcome) string {
 		case !missing || !advice.IsLocalFile(name):
 		case p.Options.Workdir != "" && !wasSent(name):
 			return fmt.Sprintf("%s is a local file; put it on the nodes, or run the commands without --workdir, and with --file %s",
-				name, render.ShellQuote(name))
+				name, shellword.Quote(name))
 		case !wasSent(name) && isInProject(p.Options, name):
 			return ""
 		case !wasSent(name):
 			call := ""
 			if x.end.Exit == advice.ExitNoCommand && word == name && !strings.Contains(name, "/") {
-				call = ", and call it " + render.ShellQuote("./"+name)
+				call = ", and call it " + shellword.Quote("./"+name)
 			}
 			return fmt.Sprintf("%s is a local file, and commands see only the files sent with them: "+
-				"before the command, add --file %s%s", name, render.ShellQuote(name), call)
+				"before the command, add --file %s%s", name, shellword.Quote(name), call)
 		case x.end.Exit == advice.ExitNoCommand && word == name && !strings.Contains(name, "/"):
-			return fmt.Sprintf("the shell does not search the working directory for %s: write %s", name, render.ShellQuote("./"+name))
+			return fmt.Sprintf("the shell does not search the working directory for %s: write %s", name, shellword.Quote("./"+name))
 		case x.end.Exit == advice.ExitNotExecutable:
 			return fmt.Sprintf("%s is not executable: run chmod +x on it first, or name its interpreter, as in: sh %s", name, shellword.Path(name))
 		}
@@ -108,7 +108,7 @@ func missingOutputDirectory(x *outcome) string {
 	for _, dir := range x.job.Packed.MissingOutputDirs() {
 		if mentionsPathIn(x.stderr, strings.TrimPrefix(dir, "/")) {
 			return fmt.Sprintf("commands get a directory of --return only if it exists here, and %s does not: "+
-				"create such directories with mkdir -p, here or in the command", render.Printable(dir))
+				"create such directories with mkdir -p, here or in the command", termtext.Printable(dir))
 		}
 	}
 	return ""
@@ -149,11 +149,11 @@ func isPartOfArgument(j *plan.Job, word string) bool {
 func directoryHint(word string) string {
 	dir := path.Dir(word)
 	asOutput := fmt.Sprintf("is an output, add --return %s, which also creates that directory for the command",
-		render.ShellQuote(dir+"/*"))
+		shellword.Quote(dir+"/*"))
 	if matches, _ := filepath.Glob(path.Clean(word)); len(matches) == 0 {
-		return fmt.Sprintf("if %s %s", render.Printable(word), asOutput)
+		return fmt.Sprintf("if %s %s", termtext.Printable(word), asOutput)
 	}
-	return fmt.Sprintf("if %s is an input, %s; if it %s", render.Printable(word), sendingRemedy(word), asOutput)
+	return fmt.Sprintf("if %s is an input, %s; if it %s", termtext.Printable(word), sendingRemedy(word), asOutput)
 }
 
 // sendingRemedy says how to send a local directory, or the files that match a pattern. It never names a directory
@@ -166,7 +166,7 @@ func sendingRemedy(word string) string {
 	if holdsWorkingDirectory(dir) {
 		return "add --file for each file that the command reads"
 	}
-	return "add --file " + render.ShellQuote(dir)
+	return "add --file " + shellword.Quote(dir)
 }
 
 // holdsWorkingDirectory reports whether dir is the working directory or an ancestor, or might be.
@@ -194,12 +194,12 @@ func warnOfMissingOutputs(w io.Writer, all, pending []*plan.Job, o *plan.Options
 	if len(missing) == 0 {
 		return
 	}
-	remedy := "remove their lines from " + render.Printable(strings.TrimPrefix(o.Joblog, "+"))
+	remedy := "remove their lines from " + termtext.Printable(strings.TrimPrefix(o.Joblog, "+"))
 	if !o.ResumeFailed {
 		remedy += ", or use --resume-failed if they have failed"
 	}
 	fmt.Fprintf(w, "meshnode: warning: the job log skips commands whose returned files are not here: %s\n",
-		render.Printable(quantity.JoinUpTo(missing, ", ", maxMissingOutputs)))
+		termtext.Printable(quantity.JoinUpTo(missing, ", ", maxMissingOutputs)))
 	fmt.Fprintf(w, "hint: to run those commands again, %s\n", remedy)
 }
 
@@ -209,8 +209,8 @@ func unsentArgument(p *plan.Plan, j *plan.Job, stderr string, failed bool) strin
 	stderr = plainQuotes.Replace(stderr)
 	for _, arg := range j.Args {
 		if inTree, is := strings.CutPrefix(arg, "mesh:/"); is && advice.Mentions(stderr, arg) {
-			return render.Printable(arg) + " is passed as a plain string; to use files of the shared tree, " +
-				"add --file " + render.ShellQuote(arg) + ", or run meshnode mount ~/mesh and pass ::: ~/mesh/" + render.ShellQuote(inTree)
+			return termtext.Printable(arg) + " is passed as a plain string; to use files of the shared tree, " +
+				"add --file " + shellword.Quote(arg) + ", or run meshnode mount ~/mesh and pass ::: ~/mesh/" + shellword.Quote(inTree)
 		}
 		if p.Rules.Args == bundle.SendNone || !advice.Mentions(stderr, strings.TrimRight(arg, "/")) {
 			continue
@@ -221,11 +221,11 @@ func unsentArgument(p *plan.Plan, j *plan.Job, stderr string, failed bool) strin
 		}
 		if !info.IsDir() {
 			return fmt.Sprintf("%s is %s, and only regular files are sent as arguments: use --pipe to pass its contents",
-				render.Printable(arg), unixfs.KindOf(info.Mode()))
+				termtext.Printable(arg), unixfs.KindOf(info.Mode()))
 		}
 		isExplained := failed && isInProject(p.Options, arg)
 		if p.Rules.Args == bundle.SendFiles && !isExplained {
-			return render.Printable(arg) + " is a local directory: add --transfer to send directories"
+			return termtext.Printable(arg) + " is a local directory: add --transfer to send directories"
 		}
 	}
 	return ""

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/meshnode/meshnode/api"
-	"github.com/meshnode/meshnode/internal/cli/clierr"
+	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/cli/frontend/dirrecord"
 	"github.com/meshnode/meshnode/internal/cli/jobs/submit"
 	"github.com/meshnode/meshnode/internal/cli/ui/advice"
@@ -42,7 +42,7 @@ func (r *runner) detach(ctx context.Context) error {
 	case len(r.todo) == 0:
 		return errors.New("there are no arguments, so there are no commands to run")
 	case len(r.todo) > most:
-		return clierr.WithHint(fmt.Errorf("%d commands exceed the limit of %d for one job, and --detach submits only one job",
+		return cause.WithHint(fmt.Errorf("%d commands exceed the limit of %d for one job, and --detach submits only one job",
 			len(r.todo), most), "submit the arguments in several batches")
 	}
 	r.names = render.FetchNames(ctx, r.client)

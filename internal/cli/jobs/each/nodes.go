@@ -11,8 +11,9 @@ import (
 	"time"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/base/lifetime"
-	"github.com/meshnode/meshnode/internal/cli/clierr"
+	"github.com/meshnode/meshnode/internal/base/termtext"
 	"github.com/meshnode/meshnode/internal/cli/frontend/native"
 	"github.com/meshnode/meshnode/internal/cli/frontend/pipeline"
 	"github.com/meshnode/meshnode/internal/cli/node/config"
@@ -76,7 +77,7 @@ func selectNodes(ctx context.Context, home config.Home, p *plan.Plan, stderr io.
 	if len(problems) == len(s.nodes) && o.Detach { // the node refuses the job unless one of them can run it later
 		outlook = "the job can only wait for it"
 	} else if len(problems) == len(s.nodes) {
-		return nil, clierr.WithHint(errors.New("no selected node can run commands: "+strings.Join(problems, "; ")), "see the nodes with: meshnode peer ls")
+		return nil, cause.WithHint(errors.New("no selected node can run commands: "+strings.Join(problems, "; ")), "see the nodes with: meshnode peer ls")
 	}
 	for _, text := range problems {
 		fmt.Fprintf(stderr, "meshnode: warning: %s; %s\n", text, outlook)
@@ -118,7 +119,7 @@ func newSelection(peers []api.Peer, names, labels []string) (*selection, error) 
 		return len(p.Kinds) > 0 && slices.ContainsFunc(labels, func(label string) bool { return !slices.Contains(has, label) })
 	})
 	if len(s.nodes) == 0 {
-		return nil, clierr.WithHint(fmt.Errorf("no selected node has the labels %q", labels), "see the nodes with: meshnode peer ls")
+		return nil, cause.WithHint(fmt.Errorf("no selected node has the labels %q", labels), "see the nodes with: meshnode peer ls")
 	}
 	slices.SortFunc(s.nodes, func(a, b api.Peer) int { return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.ID, b.ID)) })
 	s.nodes = slices.CompactFunc(s.nodes, func(a, b api.Peer) bool { return a.ID == b.ID })
@@ -140,7 +141,7 @@ func findNodes(peers []api.Peer, name string) ([]api.Peer, error) {
 	}
 	first, rest, isList := strings.Cut(name, ",")
 	if !isList {
-		return nil, clierr.WithHint(fmt.Errorf("no node is named %q", name), "the nodes are: "+listNames(peers))
+		return nil, cause.WithHint(fmt.Errorf("no node is named %q", name), "the nodes are: "+listNames(peers))
 	}
 	head, err := findNodes(peers, first)
 	if err != nil {
@@ -155,7 +156,7 @@ func listNames(peers []api.Peer) string {
 	return render.List(names[:min(len(names), maxListedNodes)], len(names))
 }
 
-func nodeName(p api.Peer) string { return render.Printable(cmp.Or(p.Name, render.ShortID(p.ID))) }
+func nodeName(p api.Peer) string { return termtext.Printable(cmp.Or(p.Name, render.ShortID(p.ID))) }
 
 // problem returns why a node cannot run commands, as a predicate of its name, or "" if it may. A
 // node that has not reported its capabilities yet gets the benefit of the doubt.
@@ -166,7 +167,7 @@ func (s *selection) problem(p api.Peer) string {
 	case render.Offline(p):
 		return "is offline"
 	case p.Region != s.region:
-		return "is in the region " + render.Printable(p.Region) + "; run the command on a node there"
+		return "is in the region " + termtext.Printable(p.Region) + "; run the command on a node there"
 	case !p.Live():
 		return "is unreachable"
 	case len(p.Kinds) > 0 && !slices.Contains(p.Kinds, protocol.Exec) && !slices.Contains(p.Kinds, protocol.Wasm):
@@ -247,7 +248,7 @@ func (s *selection) watch(ctx context.Context, listPeers func(context.Context) (
 			waiting = true
 			fmt.Fprintf(stderr, "meshnode: waiting up to %.0f minutes for a selected node to return\n", grace.Minutes())
 		} else if time.Since(usable) > grace {
-			return clierr.WithHint(errors.New("the remaining commands cannot run: "+strings.Join(problems, "; ")),
+			return cause.WithHint(errors.New("the remaining commands cannot run: "+strings.Join(problems, "; ")),
 				"with --joblog FILE, --resume runs only the unfinished commands")
 		}
 	}

@@ -19,7 +19,10 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/base/lifetime"
+	"github.com/meshnode/meshnode/internal/base/quantity"
+	"github.com/meshnode/meshnode/internal/base/termtext"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/jobs/sent"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
@@ -51,7 +54,7 @@ type broadcast struct {
 func (r *runner) onEveryNode(ctx context.Context, s *selection, jobs []*plan.Job) error {
 	switch {
 	case len(s.nodes) > 1 && (len(r.plan.Rules.Returns) > 0 || r.plan.Results != nil):
-		return clierr.WithHint(errors.New("the nodes would overwrite each other's files of --return or --results"), "select one node at a time with --on NAME")
+		return cause.WithHint(errors.New("the nodes would overwrite each other's files of --return or --results"), "select one node at a time with --on NAME")
 	case len(jobs)*len(s.nodes) > parallel.MaxJobs:
 		return parallel.ErrTooManyJobs
 	}
@@ -197,7 +200,7 @@ func whyGone(e *localapi.WorkerError, j *plan.Job) string {
 	if e.NodeLost {
 		return fmt.Sprintf("was lost, and command %d may or may not have run there", j.Seq)
 	}
-	return "cannot run commands: " + render.Printable(e.Text)
+	return "cannot run commands: " + termtext.Printable(e.Text)
 }
 
 // starting reports whether a command may start, which it may not after --halt.
@@ -275,7 +278,7 @@ func (b *broadcast) ended(ctx context.Context, j *plan.Job, d execution) (again 
 func (b *broadcast) miss(n api.Peer, why string, left []*plan.Job) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	name := cmp.Or(render.Printable(b.runner.names[n.ID]), nodeName(n))
+	name := cmp.Or(termtext.Printable(b.runner.names[n.ID]), nodeName(n))
 	b.missed = append(b.missed, name)
 	b.skipped += len(left)
 	fmt.Fprintf(b.runner.errout, "meshnode: %s %s\n", name, why)
@@ -287,13 +290,13 @@ func (b *broadcast) status() error {
 	r := b.runner
 	err := r.status()
 	for _, region := range b.selection.silent {
-		fmt.Fprintf(r.errout, "meshnode: the region %s does not respond, so its nodes were left out\n", render.Printable(region))
+		fmt.Fprintf(r.errout, "meshnode: the region %s does not respond, so its nodes were left out\n", termtext.Printable(region))
 		b.skipped++
 	}
 	if len(b.missed) > 0 {
 		slices.Sort(b.missed)
 		fmt.Fprintf(r.errout, "meshnode: the run is incomplete on %d of %s: %s\n", len(b.missed),
-			render.Count(len(b.selection.nodes), "node"), strings.Join(b.missed, ", "))
+			quantity.Count(len(b.selection.nodes), "node"), strings.Join(b.missed, ", "))
 		fmt.Fprintln(r.errout, "hint: select nodes with --on NAME or --require label=NAME; with --joblog FILE, --resume catches up later")
 	}
 	if b.skipped == 0 || r.halted && err != nil {

@@ -16,6 +16,8 @@ import (
 	"time"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/base/cause"
+	"github.com/meshnode/meshnode/internal/base/termtext"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/jobs/receive"
 	"github.com/meshnode/meshnode/internal/cli/jobs/result"
@@ -241,12 +243,12 @@ func (r *runner) finish(ctx context.Context, x *outcome) error {
 	}
 	switch {
 	case x.unknown():
-		fmt.Fprintf(r.errout, "meshnode: command %d has no result and will not run again: %s\n", x.job.Seq, render.Printable(x.end.Reason))
+		fmt.Fprintf(r.errout, "meshnode: command %d has no result and will not run again: %s\n", x.job.Seq, termtext.Printable(x.end.Reason))
 	case x.end.Reason != "":
-		fmt.Fprintf(r.errout, "meshnode: command %d on %s was stopped: %s\n", x.job.Seq, r.host(x), render.Printable(x.end.Reason))
+		fmt.Fprintf(r.errout, "meshnode: command %d on %s was stopped: %s\n", x.job.Seq, r.host(x), termtext.Printable(x.end.Reason))
 	}
 	for _, name := range x.end.Missing {
-		fmt.Fprintf(r.errout, "meshnode: command %d on %s did not create %s\n", x.job.Seq, r.host(x), render.Printable(name))
+		fmt.Fprintf(r.errout, "meshnode: command %d on %s did not create %s\n", x.job.Seq, r.host(x), termtext.Printable(name))
 	}
 	if r.log == nil || r.files.Failures() > failures { // --resume runs it again
 		return nil
@@ -275,7 +277,7 @@ func (r *runner) host(x *outcome) string {
 	if name == "" {
 		return render.ShortID(x.done.Worker)
 	}
-	return strings.ReplaceAll(render.Printable(name), " ", "_")
+	return strings.ReplaceAll(termtext.Printable(name), " ", "_")
 }
 
 // resultFiles creates the files for a command's standard output and standard error.
@@ -283,7 +285,7 @@ func (r *runner) resultFiles(j *plan.Job) ([2]*os.File, error) {
 	var files [2]*os.File
 	stdout, stderr, seq := parallel.ResultFiles(r.plan.Results, &j.Job, r.plan.Names)
 	if err := r.resultNames.Add(stdout); err != nil {
-		return files, clierr.WithHint(fmt.Errorf("--results: %w", err), "name the results by number, as in --results out/{#}/")
+		return files, cause.WithHint(fmt.Errorf("--results: %w", err), "name the results by number, as in --results out/{#}/")
 	}
 	if err := os.MkdirAll(filepath.Dir(stdout), 0o777); err != nil {
 		return files, err
@@ -324,7 +326,7 @@ type failedCommand struct {
 }
 
 func (f *failedCommand) text(t parallel.Tally, halted bool) string {
-	text := strings.ReplaceAll(render.Printable(f.x.command()), "\n", " ")
+	text := strings.ReplaceAll(termtext.Printable(f.x.command()), "\n", " ")
 	if len(text) > submit.MaxTitle {
 		text = protocol.Cut(text, submit.MaxTitle) + "..."
 	}

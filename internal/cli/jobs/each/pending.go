@@ -7,6 +7,7 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/lifetime"
+	"github.com/meshnode/meshnode/internal/base/termtext"
 	"github.com/meshnode/meshnode/internal/cli/ui/advice"
 	"github.com/meshnode/meshnode/internal/cli/ui/progress"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
@@ -51,8 +52,8 @@ func (r *runner) watch(ctx context.Context, job protocol.CID) (stop func()) {
 
 func (r *runner) notePending(st api.JobStatus) {
 	reason, remedy := render.Waiting(st, r.names)
-	fmt.Fprintln(r.errout, "meshnode: the commands are pending: "+render.Printable(reason))
+	fmt.Fprintln(r.errout, "meshnode: the commands are pending: "+termtext.Printable(reason))
 	if remedy != "" {
-		fmt.Fprintln(r.errout, "meshnode: "+render.Printable(remedy))
+		fmt.Fprintln(r.errout, "meshnode: "+termtext.Printable(remedy))
 	}
 }

@@ -15,6 +15,7 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/quantity"
+	"github.com/meshnode/meshnode/internal/base/termtext"
 	"github.com/meshnode/meshnode/internal/cli/args/input"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/jobs/receive"
@@ -200,7 +201,7 @@ func noteTransfers(stderr io.Writer, p *plan.Plan, jobs []*plan.Job) {
 				total += info.Size()
 			}
 			if len(named) < maxNamedFiles {
-				named = append(named, render.Printable(arg.Local))
+				named = append(named, termtext.Printable(arg.Local))
 			}
 		}
 	}
@@ -209,7 +210,7 @@ func noteTransfers(stderr io.Writer, p *plan.Plan, jobs []*plan.Job) {
 		return
 	}
 	fmt.Fprintf(stderr, "meshnode: note: sending %s (%s) as files, unless you pass --transfer=false: %s\n",
-		render.Count(len(seen), "argument"), quantity.FormatBytes(total), render.List(named, len(seen)))
+		quantity.Count(len(seen), "argument"), quantity.FormatBytes(total), render.List(named, len(seen)))
 }
 
 // errorStatus is the exit status of each for errors other than failed commands.

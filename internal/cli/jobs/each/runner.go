@@ -13,7 +13,9 @@ import (
 	"time"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/base/filetree"
+	"github.com/meshnode/meshnode/internal/base/quantity"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/jobs/effects"
 	"github.com/meshnode/meshnode/internal/cli/jobs/pythonenv"
@@ -148,10 +150,10 @@ func (r *runner) wave(ctx context.Context, jobs []*plan.Job) error {
 	case ended < len(jobs) && !r.halted:
 		st.Error = r.names.Replace(st.Error)
 		if err := advice.JobError(st); err != nil {
-			return clierr.WithHint(fmt.Errorf("%d of %d commands did not finish: %w%s", len(jobs)-ended, len(jobs), err, r.dropped()),
+			return cause.WithHint(fmt.Errorf("%d of %d commands did not finish: %w%s", len(jobs)-ended, len(jobs), err, r.dropped()),
 				"with --joblog FILE, --resume runs only the unfinished commands")
 		}
-		return clierr.WithHint(fmt.Errorf("the results of %d of %d commands are out of reach", len(jobs)-ended, len(jobs)),
+		return cause.WithHint(fmt.Errorf("the results of %d of %d commands are out of reach", len(jobs)-ended, len(jobs)),
 			"try again with: meshnode job result "+job.String())
 	}
 	return nil
@@ -170,7 +172,7 @@ func (r *runner) dropped() string {
 		text += "; the files of unfinished commands are dropped"
 	}
 	if held := len(r.order.held); held > 0 {
-		text += fmt.Sprintf("; -k drops the output and files of %s after an unfinished one", render.Count(held, "finished command"))
+		text += fmt.Sprintf("; -k drops the output and files of %s after an unfinished one", quantity.Count(held, "finished command"))
 	}
 	return text
 }
@@ -190,7 +192,7 @@ func (r *runner) disconnected(err error, job protocol.CID) error {
 		more = append(more, "or repeat the command there with --resume to run the commands that "+r.plan.Options.Joblog+" lacks")
 	}
 	if left := len(r.todo); left > 0 {
-		more = append(more, render.Count(left, "command")+" had not been submitted yet")
+		more = append(more, quantity.Count(left, "command")+" had not been submitted yet")
 	}
 	flags := ""
 	if len(r.plan.Rules.Returns) > 0 {
@@ -205,7 +207,7 @@ func (r *runner) cancel(ctx context.Context, job protocol.CID) error {
 	ctx, end := context.WithTimeout(context.WithoutCancel(ctx), cancelTimeout)
 	defer end()
 	if err := r.client.Cancel(ctx, job); err != nil && !errors.Is(err, api.ErrEnded) {
-		return clierr.WithHint(fmt.Errorf("commands may still run: cancelling job %s: %w", job, err), "cancel it with: meshnode job cancel "+job.String())
+		return cause.WithHint(fmt.Errorf("commands may still run: cancelling job %s: %w", job, err), "cancel it with: meshnode job cancel "+job.String())
 	}
 	return nil
 }

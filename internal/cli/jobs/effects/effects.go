@@ -10,8 +10,10 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/meshnode/meshnode/internal/base/quantity"
+	"github.com/meshnode/meshnode/internal/base/shellword"
+	"github.com/meshnode/meshnode/internal/base/termtext"
 	"github.com/meshnode/meshnode/internal/cli/jobs/launcher"
-	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/internal/compat/parallel"
 	"github.com/meshnode/meshnode/internal/compat/parallel/bundle"
 	"github.com/meshnode/meshnode/internal/core/task/shellcmd"
@@ -60,7 +62,7 @@ func (l *Lost) IsOfScripts() bool { return l.kept || len(l.warnings.texts) > 0 }
 // PrintWarnings prints only the warnings of the commands and of their modules.
 func (l *Lost) PrintWarnings(w io.Writer) {
 	for _, text := range l.Modules.Warnings {
-		fmt.Fprintln(w, "meshnode: warning: "+render.Printable(text))
+		fmt.Fprintln(w, "meshnode: warning: "+termtext.Printable(text))
 	}
 	l.warnings.print(w)
 }
@@ -70,12 +72,12 @@ func (l *Lost) PrintScript(w io.Writer, job protocol.CID) {
 	l.PrintWarnings(w)
 	if len(l.removed) > 0 {
 		fmt.Fprintf(w, "meshnode: warning: the script removed or moved %s only on the worker, and your copy remains\n",
-			render.Printable(strings.Join(l.removed, ", ")))
+			termtext.Printable(strings.Join(l.removed, ", ")))
 	}
 	if len(l.left) == 0 {
 		return
 	}
-	fmt.Fprintf(w, "meshnode: warning: the script wrote %s only on the worker\n", render.Printable(strings.Join(l.left, ", ")))
+	fmt.Fprintf(w, "meshnode: warning: the script wrote %s only on the worker\n", termtext.Printable(strings.Join(l.left, ", ")))
 	fmt.Fprint(w, "hint: name such files with --return")
 	if slices.ContainsFunc(l.left, path.IsAbs) {
 		fmt.Fprint(w, " (an absolute path needs --project)")
@@ -92,17 +94,17 @@ func (l *Lost) Print(w io.Writer) {
 	if l.first == nil {
 		return
 	}
-	text := fmt.Sprintf("command %d %s", l.first.Seq, render.Printable(l.first.LostEffects()))
+	text := fmt.Sprintf("command %d %s", l.first.Seq, termtext.Printable(l.first.LostEffects()))
 	if l.commands > 1 {
-		text += fmt.Sprintf(", and %s also changed files there", render.Count(l.commands-1, "more command"))
+		text += fmt.Sprintf(", and %s also changed files there", quantity.Count(l.commands-1, "more command"))
 	}
 	hint := "commands work on copies, so the files on this machine remain"
 	if len(l.first.Left) > 0 && path.IsAbs(l.first.Left[0]) {
 		hint = "write results to the working directory and name them with --return, and write temporary files to $TMPDIR"
 	} else if len(l.first.Left) > 0 {
-		hint = "commands work on copies; to get such files back, add --return " + render.ShellQuote(returnPattern(l.args, l.first.Left[0]))
+		hint = "commands work on copies; to get such files back, add --return " + shellword.Quote(returnPattern(l.args, l.first.Left[0]))
 	}
-	fmt.Fprintf(w, "meshnode: warning: %s\nhint: %s\n", text, render.Printable(hint))
+	fmt.Fprintf(w, "meshnode: warning: %s\nhint: %s\n", text, termtext.Printable(hint))
 }
 
 // returnPattern generalizes the name of an output file to a value of --return for all commands.

@@ -7,7 +7,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/meshnode/meshnode/internal/cli/ui/render"
+	"github.com/meshnode/meshnode/internal/base/quantity"
+	"github.com/meshnode/meshnode/internal/base/termtext"
 )
 
 // The bounds on the warnings that are shown. That for each kind keeps a frequent one from hiding the others.
@@ -54,9 +55,9 @@ func (s *warnings) add(text string) {
 
 func (s *warnings) print(w io.Writer) {
 	for _, text := range s.texts {
-		fmt.Fprintln(w, "meshnode: warning: "+render.Printable(text))
+		fmt.Fprintln(w, "meshnode: warning: "+termtext.Printable(text))
 	}
 	if s.omitted > 0 {
-		fmt.Fprintf(w, "meshnode: warning: not showing %s like these\n", render.Count(s.omitted, "more warning"))
+		fmt.Fprintf(w, "meshnode: warning: not showing %s like these\n", quantity.Count(s.omitted, "more warning"))
 	}
 }

@@ -16,7 +16,7 @@ import (
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/base/lifetime"
-	"github.com/meshnode/meshnode/internal/cli/clierr"
+	"github.com/meshnode/meshnode/internal/base/termtext"
 	"github.com/meshnode/meshnode/internal/cli/ui/progress"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/internal/server/localapi"
@@ -32,7 +32,7 @@ func Notes(stderr io.Writer) Note {
 	if render.IsTerminal(stderr) {
 		end = "\r\n" // a session may have put it into raw mode
 	}
-	return func(text string) { fmt.Fprint(stderr, "meshnode: "+render.Printable(text)+end) }
+	return func(text string) { fmt.Fprint(stderr, "meshnode: "+termtext.Printable(text)+end) }
 }
 
 // Find waits until a script runs. Meanwhile it notes why its job is pending.
@@ -158,9 +158,9 @@ func explain(ctx context.Context, err error) error {
 	case err != nil && ctx.Err() != nil:
 		return context.Cause(ctx)
 	case errors.Is(err, api.ErrUnknownJob):
-		return clierr.WithHint(err, "another member's job is MEMBER/NAME; list the jobs with: meshnode job ls")
+		return cause.WithHint(err, "another member's job is MEMBER/NAME; list the jobs with: meshnode job ls")
 	case errors.Is(err, api.ErrEnded):
-		return clierr.WithHint(err, "rebuild a task's directory on this machine with: meshnode job shell JOB")
+		return cause.WithHint(err, "rebuild a task's directory on this machine with: meshnode job shell JOB")
 	}
 	return err
 }

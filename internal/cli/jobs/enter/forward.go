@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/meshnode/meshnode/api"
-	"github.com/meshnode/meshnode/internal/cli/clierr"
+	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/server/localapi"
 )
 
@@ -78,7 +78,7 @@ func Listen(ctx context.Context, c *localapi.Client, ref api.TaskRef, ports Port
 	f.Port = cmp.Or(ports.Remote, f.Task.Port)
 	switch {
 	case f.Port == 0:
-		return nil, clierr.WithHint(fmt.Errorf("job %s was submitted without --port", f.Task.Job),
+		return nil, cause.WithHint(fmt.Errorf("job %s was submitted without --port", f.Task.Job),
 			"name the port on which it listens: meshnode forward JOB PORT")
 	case f.Task.PortOnly && f.Port != f.Task.Port:
 		return nil, fmt.Errorf("%w: job %s shares only port %d with this member", api.ErrNoAccess, f.Task.Job, f.Task.Port)

@@ -9,8 +9,8 @@ import (
 	"strings"
 
 	"github.com/meshnode/meshnode/api"
-	"github.com/meshnode/meshnode/internal/cli/clierr"
-	"github.com/meshnode/meshnode/internal/cli/ui/render"
+	"github.com/meshnode/meshnode/internal/base/cause"
+	"github.com/meshnode/meshnode/internal/base/shellword"
 	"github.com/meshnode/meshnode/internal/server/localapi"
 )
 
@@ -34,7 +34,7 @@ func OpenSSHConfig(program, dir string) (string, error) {
 	var words []any
 	for _, path := range []string{program, dir} {
 		// OpenSSH and the shell disagree about backslashes in quotes.
-		quoted := render.ShellQuote(path)
+		quoted := shellword.Quote(path)
 		hasEscapes := strings.HasPrefix(quoted, "$'")
 		if hasEscapes || strings.Contains(path, `\`) {
 			return "", fmt.Errorf("%q has a control character or a backslash, which OpenSSH's configuration cannot hold; rename it", path)
@@ -60,7 +60,7 @@ func ParseHost(host string) api.TaskRef {
 func Proxy(ctx context.Context, c *localapi.Client, ref api.TaskRef, stdin io.Reader, stdout io.Writer, note Note) error {
 	task, err := findScript(ctx, c, ref, ref.Job+"+INDEX.mesh", note)
 	if errors.Is(err, api.ErrUnknownTask) {
-		return clierr.WithHint(err, "the host name of a task of an array is JOB+INDEX.mesh")
+		return cause.WithHint(err, "the host name of a task of an array is JOB+INDEX.mesh")
 	} else if err != nil {
 		return err
 	}

@@ -12,7 +12,7 @@ import (
 	"strings"
 
 	"github.com/meshnode/meshnode/api"
-	"github.com/meshnode/meshnode/internal/cli/clierr"
+	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/server/localapi"
 	"github.com/meshnode/meshnode/internal/server/localapi/route"
 	"github.com/meshnode/meshnode/protocol"
@@ -57,7 +57,7 @@ func ParsePorts(text string) (Ports, error) {
 func listenAt(address string, note Note) (net.Listener, error) {
 	ln, err := net.Listen("tcp", address)
 	if err != nil {
-		return nil, clierr.WithHint(err, "choose another local port, or 0 for any free one, as in 0:PORT")
+		return nil, cause.WithHint(err, "choose another local port, or 0 for any free one, as in 0:PORT")
 	}
 	if !ln.Addr().(*net.TCPAddr).IP.IsLoopback() {
 		note(fmt.Sprintf("warning: anyone who can reach %s can use the task's port", ln.Addr()))

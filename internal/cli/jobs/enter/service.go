@@ -12,7 +12,6 @@ import (
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/base/lifetime"
-	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/server/localapi"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -26,7 +25,7 @@ func (s service) checkPort(port int) error {
 	if port == s.task.Port {
 		return nil
 	}
-	return clierr.WithHint(fmt.Errorf("the service's port is %d, not %d", s.task.Port, port),
+	return cause.WithHint(fmt.Errorf("the service's port is %d, not %d", s.task.Port, port),
 		fmt.Sprintf("write %d:%d to listen on that port here, or select one replica with --task", port, s.task.Port))
 }
 
@@ -72,7 +71,7 @@ func findScript(ctx context.Context, c *localapi.Client, ref api.TaskRef, select
 			}
 			return Find(ctx, c, api.TaskRef{Job: r.Job.String(), Task: r.Task}, note)
 		case st.Service.Min == 0 && st.Service.Wanted == 0:
-			return task, clierr.WithHint(fmt.Errorf("service %s is idle, and has no replica", job), "a request through meshnode forward starts one")
+			return task, cause.WithHint(fmt.Errorf("service %s is idle, and has no replica", job), "a request through meshnode forward starts one")
 		}
 		lifetime.Sleep(ctx, replicaPoll)
 	}

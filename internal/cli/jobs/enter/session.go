@@ -14,6 +14,7 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/base/lifetime"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
@@ -61,7 +62,7 @@ type Session struct {
 // Open starts a session. The context bounds only the start. The caller must call Run.
 func Open(ctx context.Context, c *localapi.Client, task api.RunningTask, r Request) (*Session, error) {
 	if task.PortOnly {
-		return nil, clierr.WithHint(fmt.Errorf("%w: job %s shares only its port with this member", api.ErrNoAccess, task.Job),
+		return nil, cause.WithHint(fmt.Errorf("%w: job %s shares only its port with this member", api.ErrNoAccess, task.Job),
 			"a job shares its shell only if it is submitted with --share-shell; reach the port with: meshnode forward "+task.Job.String())
 	}
 	connected, hangUp := context.WithCancel(context.WithoutCancel(ctx))

@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/core/task/shellcmd"
 	"github.com/meshnode/meshnode/internal/server/localapi"
@@ -59,6 +60,6 @@ func Failure(err error) error {
 
 // Kept tells the user how to return to a job's shell after a session has ended with err.
 func Kept(err error, job protocol.CID) error {
-	return clierr.WithHint(Failure(err), fmt.Sprintf("a shell that still runs is kept for %[1]d minutes; enter it again with: meshnode ssh %[2]s\n"+
+	return cause.WithHint(Failure(err), fmt.Sprintf("a shell that still runs is kept for %[1]d minutes; enter it again with: meshnode ssh %[2]s\n"+
 		"once it has ended, fetch its files with: meshnode job result %[2]s --files DIR", int(shellcmd.KeptFor.Minutes()), job))
 }

@@ -15,7 +15,6 @@ import (
 	"github.com/meshnode/meshnode/internal/cli/jobs/pull/pulllock"
 	"github.com/meshnode/meshnode/internal/cli/oci"
 	"github.com/meshnode/meshnode/internal/cli/ui/progress"
-	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/internal/server/localapi"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -64,7 +63,7 @@ func (s *layerStore) provide(ctx context.Context, blobs []oci.Blob) (map[string]
 }
 
 func (s *layerStore) announce(missing, all int) {
-	text := fmt.Sprintf("meshnode: pulling %d of %s of %s", missing, render.Count(all, "layer"), s.name)
+	text := fmt.Sprintf("meshnode: pulling %d of %s of %s", missing, quantity.Count(all, "layer"), s.name)
 	if s.total > 0 {
 		text += " (" + quantity.FormatBytes(s.total) + ")"
 	}

@@ -10,10 +10,10 @@ import (
 	"time"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/base/lifetime"
 	"github.com/meshnode/meshnode/internal/base/quantity"
-	"github.com/meshnode/meshnode/internal/cli/clierr"
-	"github.com/meshnode/meshnode/internal/cli/ui/render"
+	"github.com/meshnode/meshnode/internal/base/termtext"
 	"github.com/meshnode/meshnode/internal/compat/slurm"
 	"github.com/meshnode/meshnode/internal/core/job/candidate"
 	"github.com/meshnode/meshnode/internal/server/localapi"
@@ -62,8 +62,8 @@ func checkReleases(members []api.PeerCandidate) error {
 	for _, m := range members {
 		if p := m.Peer; isEarlier(p) && p.Live() && slices.Contains(candidate.NodeOf(p).Has.Labels, protocol.LabelImages) {
 			err := fmt.Errorf("node %s runs an earlier release, but has the label %s, so it would run the job without its image",
-				render.Printable(p.Name), protocol.LabelImages)
-			return clierr.WithHint(err, "update that node, or start it without the label")
+				termtext.Printable(p.Name), protocol.LabelImages)
+			return cause.WithHint(err, "update that node, or start it without the label")
 		}
 	}
 	return nil
@@ -106,6 +106,6 @@ func refusal(members []api.PeerCandidate) error {
 	for _, why := range slices.Sorted(maps.Keys(byReason)) {
 		parts = append(parts, quantity.JoinUpTo(byReason[why], ", ", maxNamedNodes)+": "+why)
 	}
-	err := errors.New("no node can run this job in an image: " + render.Printable(strings.Join(parts, "; ")))
-	return clierr.WithHint(err, "images need a node on Linux with --sandbox or --allow-exec; see the nodes with: meshnode peer ls")
+	err := errors.New("no node can run this job in an image: " + termtext.Printable(strings.Join(parts, "; ")))
+	return cause.WithHint(err, "images need a node on Linux with --sandbox or --allow-exec; see the nodes with: meshnode peer ls")
 }

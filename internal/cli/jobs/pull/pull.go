@@ -14,10 +14,10 @@ import (
 	"strings"
 
 	"github.com/meshnode/meshnode/api"
-	"github.com/meshnode/meshnode/internal/cli/clierr"
+	"github.com/meshnode/meshnode/internal/base/cause"
+	"github.com/meshnode/meshnode/internal/base/termtext"
 	"github.com/meshnode/meshnode/internal/cli/oci"
 	"github.com/meshnode/meshnode/internal/cli/remote"
-	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/internal/core/task/image"
 	"github.com/meshnode/meshnode/internal/server/localapi"
 	"github.com/meshnode/meshnode/protocol"
@@ -78,7 +78,7 @@ func (p *Puller) Store(ctx context.Context, c *localapi.Client, need protocol.Re
 	}
 	variants, err := p.opened.Variants(ctx, archs)
 	if _, lacks := errors.AsType[*oci.PlatformError](err); lacks {
-		err = clierr.WithHint(fmt.Errorf("%w, but the nodes that could run it are linux/%s", err, strings.Join(archs, ", linux/")),
+		err = cause.WithHint(fmt.Errorf("%w, but the nodes that could run it are linux/%s", err, strings.Join(archs, ", linux/")),
 			"build it for them, as with: docker build --platform linux/"+archs[0])
 	}
 	if err != nil {
@@ -90,7 +90,7 @@ func (p *Puller) Store(ctx context.Context, c *localapi.Client, need protocol.Re
 	p.hold = newHold(ctx, c)
 	s := &layerStore{
 		client: c, hold: p.hold, memory: memory{c, p.cacheDir},
-		stderr: p.stderr, name: render.Printable(p.ref.String()), again: p.Again,
+		stderr: p.stderr, name: termtext.Printable(p.ref.String()), again: p.Again,
 	}
 	layers, err := s.provide(ctx, distinctBlobs(variants))
 	if err != nil {
@@ -131,10 +131,10 @@ func distinctBlobs(variants []oci.Variant) (blobs []oci.Blob) {
 // failed names the image in an error.
 func (p *Puller) failed(ctx context.Context, err error) error {
 	if ctx.Err() != nil {
-		return clierr.WithHint(context.Cause(ctx), "nothing was submitted; the next try pulls only the layers that are incomplete")
+		return cause.WithHint(context.Cause(ctx), "nothing was submitted; the next try pulls only the layers that are incomplete")
 	}
 	if errors.Is(err, oci.ErrDigest) {
-		err = clierr.WithHint(err, "its source is damaged, so push or save the image again; nothing was submitted")
+		err = cause.WithHint(err, "its source is damaged, so push or save the image again; nothing was submitted")
 	}
 	return fmt.Errorf("the image %s: %w", p.ref, err)
 }

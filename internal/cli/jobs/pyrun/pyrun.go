@@ -14,7 +14,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/meshnode/meshnode/internal/cli/clierr"
+	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/python"
 )
 
@@ -68,7 +68,7 @@ func (c Call) Run(ctx context.Context) error {
 	if reason, err := os.ReadFile(filepath.Join(c.Dir, errorFile)); err == nil {
 		return errors.New(string(reason))
 	}
-	return clierr.WithHint(fmt.Errorf("%s failed: %w", c.Interpreter, err), "it must be Python 3.9 or later")
+	return cause.WithHint(fmt.Errorf("%s failed: %w", c.Interpreter, err), "it must be Python 3.9 or later")
 }
 
 // cachedSources returns a lasting directory with the sources, in which Python keeps their bytecode.

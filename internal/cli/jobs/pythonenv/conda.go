@@ -10,11 +10,11 @@ import (
 	"slices"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/base/termtext"
 	"github.com/meshnode/meshnode/internal/cli/frontend/envplan"
 	"github.com/meshnode/meshnode/internal/cli/jobs/launcher"
 	"github.com/meshnode/meshnode/internal/cli/jobs/pyrun"
 	"github.com/meshnode/meshnode/internal/cli/node/envtree"
-	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/internal/core/task/secret"
 	"github.com/meshnode/meshnode/internal/feature/environments/envspec"
 	"github.com/meshnode/meshnode/protocol"
@@ -73,7 +73,7 @@ func (s *sender) addConda(prefix string, conda envspec.Conda) (err error) {
 	for _, name := range slices.Sorted(maps.Keys(e.Exports)) {
 		if secret.IsCredential(name + "=" + e.Exports[name]) {
 			s.warnf("every member of the mesh can read the variable %s of the environment %s, which looks like a credential; "+
-				"remove it with conda env config vars unset, and pass it with --secret", render.Printable(name), prefix)
+				"remove it with conda env config vars unset, and pass it with --secret", termtext.Printable(name), prefix)
 		}
 	}
 	s.launcher.Environments = append(s.launcher.Environments, e)

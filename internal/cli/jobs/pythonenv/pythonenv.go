@@ -22,7 +22,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/meshnode/meshnode/api"
-	"github.com/meshnode/meshnode/internal/cli/clierr"
+	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/cli/frontend/envplan"
 	"github.com/meshnode/meshnode/internal/cli/jobs/launcher"
 	"github.com/meshnode/meshnode/internal/cli/node/config"
@@ -100,7 +100,7 @@ func Prepare(ctx context.Context, home config.Home, plan envplan.Plan, stderr io
 func (s *sender) send(ctx context.Context, plan envplan.Plan) error {
 	for i, prefix := range plan.Extra {
 		if !envplan.IsConda(prefix) {
-			return clierr.WithHint(fmt.Errorf("--extra-env: %s is not a conda environment", prefix), "pass a directory that has conda-meta")
+			return cause.WithHint(fmt.Errorf("--extra-env: %s is not a conda environment", prefix), "pass a directory that has conda-meta")
 		}
 		if err := s.sendWhole(ctx, prefix, envspec.ExtraVar(i)); err != nil {
 			return fmt.Errorf("--extra-env %s: %w", prefix, err)
@@ -111,7 +111,7 @@ func (s *sender) send(ctx context.Context, plan envplan.Plan) error {
 	}
 	source, err := envplan.Find(plan.Source, s.launcher.Dir, os.Environ())
 	if err != nil {
-		return clierr.WithHint(fmt.Errorf("--python-env: %w", err), "pass "+sources)
+		return cause.WithHint(fmt.Errorf("--python-env: %w", err), "pass "+sources)
 	}
 	ofScript, err := s.preferUV(ctx, source)
 	if err != nil {
@@ -119,7 +119,7 @@ func (s *sender) send(ctx context.Context, plan envplan.Plan) error {
 	}
 	parts, err := resolve(cmp.Or(ofScript, source))
 	if err != nil {
-		return clierr.WithHint(fmt.Errorf("--python-env: %w", err), "pass "+sources)
+		return cause.WithHint(fmt.Errorf("--python-env: %w", err), "pass "+sources)
 	}
 	if ofScript != "" {
 		parts.listing = source

@@ -9,11 +9,11 @@ import (
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/filetree"
 	"github.com/meshnode/meshnode/internal/base/quantity"
+	"github.com/meshnode/meshnode/internal/base/termtext"
 	"github.com/meshnode/meshnode/internal/cli/args/input"
 	"github.com/meshnode/meshnode/internal/cli/frontend/localset"
 	"github.com/meshnode/meshnode/internal/cli/node/envtree"
 	"github.com/meshnode/meshnode/internal/cli/ui/progress"
-	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -36,16 +36,16 @@ func (s *sender) storeTree(ctx context.Context, selection envtree.Selection) ([]
 		if len(omitted) > maxNamed {
 			omitted = append(omitted[:maxNamed:maxNamed], fmt.Sprintf("and %d more", len(omitted)-maxNamed))
 		}
-		s.warnf("these parts of the environment %s are not sent: %s", selection.Root, render.Printable(strings.Join(omitted, ", ")))
+		s.warnf("these parts of the environment %s are not sent: %s", selection.Root, termtext.Printable(strings.Join(omitted, ", ")))
 	}
 	if len(listing.Cleaned) > 0 {
 		s.warnf("these parts of the environment %s are sent without the credentials in their URLs: %s",
-			selection.Root, render.Printable(quantity.JoinUpTo(listing.Cleaned, ", ", maxNamed)))
+			selection.Root, termtext.Printable(quantity.JoinUpTo(listing.Cleaned, ", ", maxNamed)))
 	}
 	if len(listing.Exposed) > 0 {
 		s.warnf("every member of the mesh can read these variables of the environment %s, which look like credentials: %s; "+
 			"remove them there, and pass them with --secret",
-			selection.Root, render.Printable(quantity.JoinUpTo(listing.Exposed, ", ", maxNamed)))
+			selection.Root, termtext.Printable(quantity.JoinUpTo(listing.Exposed, ", ", maxNamed)))
 	}
 	return s.store(ctx, listing, selection.Root, selection.Temporary)
 }
@@ -68,7 +68,7 @@ func (s *sender) store(ctx context.Context, listing *envtree.Listing, title stri
 	files.Reading = func(unread int64) {
 		if unread >= announced {
 			fmt.Fprintf(s.stderr, "meshnode: storing %s (%s) in the mesh; later runs store only changes\n",
-				render.Printable(title), quantity.FormatBytes(size))
+				termtext.Printable(title), quantity.FormatBytes(size))
 			files.Reading = nil
 		}
 	}

@@ -8,7 +8,7 @@ import (
 	"os"
 	"time"
 
-	"github.com/meshnode/meshnode/internal/cli/ui/render"
+	"github.com/meshnode/meshnode/internal/base/termtext"
 )
 
 // appendTo adds the content of a pending file to the existing one, so that workers can share a log.
@@ -33,7 +33,7 @@ func (s *session) appendTo(w *writer, q *request, p *pendingFile, old fs.FileInf
 		s.diverged[name] = true
 		s.warnings = append(s.warnings, fmt.Sprintf("warning: a task on %s read and appended to its own copy of %s, which lacked what "+
 			"others wrote, and file locks do not reach other workers: share state through a Manager or mesh://",
-			render.Printable(q.Node), render.Printable(name)))
+			termtext.Printable(q.Node), termtext.Printable(name)))
 	}
 	return nil
 }

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"syscall"
 
-	"github.com/meshnode/meshnode/internal/cli/clierr"
+	"github.com/meshnode/meshnode/internal/base/cause"
 )
 
 // DryRun makes a new Receiver decide and report as usual, but change neither the directory nor its record. The
@@ -107,7 +107,7 @@ func (r *Receiver) dryRunError() error {
 	case r.failed.count > 0:
 		return fmt.Errorf("%s could not be written", r.failed.names())
 	case r.refused.count > 0:
-		return clierr.WithHint(fmt.Errorf("would not write %s, because a different version already exists", r.refused.names()),
+		return cause.WithHint(fmt.Errorf("would not write %s, because a different version already exists", r.refused.names()),
 			"add --force to replace existing files, or name another directory")
 	}
 	return nil

@@ -7,9 +7,10 @@ import (
 	"slices"
 	"syscall"
 
+	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/base/quantity"
-	"github.com/meshnode/meshnode/internal/cli/clierr"
-	"github.com/meshnode/meshnode/internal/cli/ui/render"
+	"github.com/meshnode/meshnode/internal/base/shellword"
+	"github.com/meshnode/meshnode/internal/base/termtext"
 )
 
 const (
@@ -64,8 +65,8 @@ type tally struct {
 
 func (t *tally) add(name, backup string) {
 	if t.count++; t.count == 1 {
-		t.name = render.Printable(name)
-		t.backup = render.Printable(backup)
+		t.name = termtext.Printable(name)
+		t.backup = termtext.Printable(backup)
 		t.listed = map[string]bool{}
 	}
 	if !t.listed[name] {
@@ -77,13 +78,15 @@ func (t *tally) add(name, backup string) {
 // where names the first backup, and counts the others.
 func (t *tally) where() string {
 	if t.count > 1 {
-		return fmt.Sprintf("%s, with %s", t.backup, render.Count(t.count-1, "more backup"))
+		return fmt.Sprintf("%s, with %s", t.backup, quantity.Count(t.count-1, "more backup"))
 	}
 	return t.backup
 }
 
 // names lists the files, up to a limit.
-func (t *tally) names() string { return render.Printable(quantity.JoinUpTo(t.paths, ", ", maxListed)) }
+func (t *tally) names() string {
+	return termtext.Printable(quantity.JoinUpTo(t.paths, ", ", maxListed))
+}
 
 // isCut reports whether names leaves out a file.
 func (t *tally) isCut() bool { return len(t.paths) > maxListed }
@@ -100,7 +103,7 @@ func (n *notices) lines(noun string, onlyFirst bool) (lines []string) {
 	add(&n.replaced, "note: a returned file replaced %s; the old version is now %s", n.replaced.name, n.replaced.where())
 	add(&n.overruled, "note: a returned file replaced %s; the old version is now %s", n.overruled.names(), n.overruled.where())
 	add(&n.unsent, "warning: a returned file replaced %s, which was not sent; the old version is now %s; if the %s needs it, add --file %s",
-		n.unsent.names(), n.unsent.where(), noun, render.ShellQuote(n.unsent.name))
+		n.unsent.names(), n.unsent.where(), noun, shellword.Quote(n.unsent.name))
 	add(&n.conflicts, "warning: kept your version of %s, which changed both here and in the job; the job's version is %s",
 		n.conflicts.names(), n.conflicts.where())
 	add(&n.deleted, "warning: did not bring back %s, which you have deleted; the job's version is below %s",
@@ -122,7 +125,7 @@ func (n *notices) lines(noun string, onlyFirst bool) (lines []string) {
 	if len(n.withheld) > n.withheldShown {
 		names := quantity.JoinUpTo(n.withheld[n.withheldShown:], ", ", maxNamed)
 		lines = append(lines, fmt.Sprintf("warning: left %s unchanged, because %s; check what the job wrote there, which is below %s, "+
-			"and copy what you need", render.Printable(names), protectionRule, render.Printable(n.aside)))
+			"and copy what you need", termtext.Printable(names), protectionRule, termtext.Printable(n.aside)))
 		n.withheldShown = len(n.withheld)
 	}
 	return lines
@@ -132,7 +135,7 @@ func (n *notices) lines(noun string, onlyFirst bool) (lines []string) {
 // run, it prints only the failures, because nothing else has happened.
 func (r *Receiver) Report(w io.Writer) {
 	for _, reason := range r.reasons {
-		fmt.Fprintln(w, "meshnode: "+render.Printable(reason))
+		fmt.Fprintln(w, "meshnode: "+termtext.Printable(reason))
 	}
 	if r.isDryRun() {
 		return
@@ -183,6 +186,6 @@ func (r *Receiver) Err() error {
 	if r.refused.count == 0 {
 		return nil
 	}
-	return clierr.WithHint(fmt.Errorf("did not write %s, because a different version already exists", r.refused.names()),
+	return cause.WithHint(fmt.Errorf("did not write %s, because a different version already exists", r.refused.names()),
 		"any other files were written; add --force to replace existing files, or name another directory")
 }

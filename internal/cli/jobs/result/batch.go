@@ -7,8 +7,8 @@ import (
 	"io"
 
 	"github.com/meshnode/meshnode/api"
-	"github.com/meshnode/meshnode/internal/cli/clierr"
-	"github.com/meshnode/meshnode/internal/cli/ui/render"
+	"github.com/meshnode/meshnode/internal/base/cause"
+	"github.com/meshnode/meshnode/internal/base/quantity"
 	"github.com/meshnode/meshnode/internal/server/localapi"
 )
 
@@ -20,10 +20,10 @@ type batch struct {
 func (batch) check(o Output, st api.JobStatus) error {
 	switch {
 	case o.needsPipe(st):
-		return clierr.WithHint(fmt.Errorf("%s: a partial result, or the output of each, cannot be written directly to the shared tree", o.Path),
+		return cause.WithHint(fmt.Errorf("%s: a partial result, or the output of each, cannot be written directly to the shared tree", o.Path),
 			"use a pipe instead of --out: ... | meshnode put - PATH")
 	case o.Files != "" && !st.Commands:
-		return clierr.WithHint(errors.New("only jobs of submit and each return files"), "remove --files")
+		return cause.WithHint(errors.New("only jobs of submit and each return files"), "remove --files")
 	}
 	return nil
 }
@@ -31,7 +31,7 @@ func (batch) check(o Output, st api.JobStatus) error {
 func (b batch) collect(ctx context.Context, c *localapi.Client, o Output, st api.JobStatus, stdout, stderr io.Writer) error {
 	switch {
 	case o.Run != "":
-		return clierr.WithHint(errors.New("--task selects a run of a schedule, and this job is not a schedule"), "remove --task, or select one run of the task with --node")
+		return cause.WithHint(errors.New("--task selects a run of a schedule, and this job is not a schedule"), "remove --task, or select one run of the task with --node")
 	case st.Commands && o.takesCommands(st):
 		return o.collectCommands(ctx, c, st, stdout, stderr)
 	case st.Commands && !st.State.Ended() && !Available(st):
@@ -49,8 +49,8 @@ func (b batch) collect(ctx context.Context, c *localapi.Client, o Output, st api
 // unfinished returns the error for a job of commands that is still running. It leaves out the tasks that only
 // join their reports.
 func (b batch) unfinished(st api.JobStatus) error {
-	err := fmt.Errorf("%w: it is %s, with %d of %s done", api.ErrNotFinished, st.State, st.CommandsDone, render.Count(st.Parts, b.noun))
-	return clierr.WithHint(err, fmt.Sprintf("a %s returns its output and its files when it ends; wait for it with: meshnode job wait %s", b.noun, st.Job))
+	err := fmt.Errorf("%w: it is %s, with %d of %s done", api.ErrNotFinished, st.State, st.CommandsDone, quantity.Count(st.Parts, b.noun))
+	return cause.WithHint(err, fmt.Sprintf("a %s returns its output and its files when it ends; wait for it with: meshnode job wait %s", b.noun, st.Job))
 }
 
 // takesCommands reports whether a job of commands has anything that the output takes.

@@ -8,8 +8,8 @@ import (
 	"io/fs"
 	"os"
 
+	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/base/location"
-	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/remote"
 	"github.com/meshnode/meshnode/internal/cli/ui/progress"
 	"github.com/meshnode/meshnode/internal/server/localapi"
@@ -30,7 +30,7 @@ func (o Output) CheckBucket(ctx context.Context) error {
 	}
 	if o.Parts {
 		if err := to.CheckNew(ctx); errors.Is(err, fs.ErrExist) {
-			return clierr.WithHint(err, "name a new prefix; nothing was overwritten")
+			return cause.WithHint(err, "name a new prefix; nothing was overwritten")
 		} else if err != nil {
 			return err
 		}
@@ -43,7 +43,7 @@ func (o Output) CheckBucket(ctx context.Context) error {
 		to.IsDir, _ = to.HasObjects(ctx) // writing needs no right to list
 	}
 	if to.IsDir {
-		return clierr.WithHint(fmt.Errorf("%s is a folder", to), "name an object; to create a folder of parts, use --out NEW/ or job result --parts")
+		return cause.WithHint(fmt.Errorf("%s is a folder", to), "name an object; to create a folder of parts, use --out NEW/ or job result --parts")
 	}
 	return nil
 }
@@ -180,7 +180,7 @@ func (o Output) uploadFiles(ctx context.Context, local string) error {
 	show := progress.New(os.Stderr, "uploading")
 	defer show.Close()
 	if _, err = to.PutAll(ctx, files, o.Force, show.Bytes); errors.Is(err, fs.ErrExist) {
-		return clierr.WithHint(err, "add --force to replace existing objects, or name another prefix")
+		return cause.WithHint(err, "add --force to replace existing objects, or name another prefix")
 	}
 	return err
 }

@@ -6,8 +6,9 @@ import (
 	"strings"
 
 	"github.com/meshnode/meshnode/internal/base/location"
+	"github.com/meshnode/meshnode/internal/base/quantity"
+	"github.com/meshnode/meshnode/internal/base/termtext"
 	"github.com/meshnode/meshnode/internal/cli/jobs/receive"
-	"github.com/meshnode/meshnode/internal/cli/ui/render"
 )
 
 // summary says in one line what has arrived in o.Files.
@@ -19,7 +20,7 @@ func (o Output) summary(changes receive.Changes) string {
 		verb = "fetched"
 	}
 	written, replaced := changes.Count(receive.Written), changes.Count(receive.Replaced)
-	line := fmt.Sprintf("%s %s to %s", verb, render.Count(written+replaced, "file"), render.Printable(location.Redact(o.Files)))
+	line := fmt.Sprintf("%s %s to %s", verb, quantity.Count(written+replaced, "file"), termtext.Printable(location.Redact(o.Files)))
 	if !o.HasLocalFiles() || len(changes) == 0 { // an upload does not tell what it has replaced
 		return line
 	}
@@ -27,7 +28,7 @@ func (o Output) summary(changes receive.Changes) string {
 	var parts []string
 	add := func(count int, one, many string) {
 		if count > 0 {
-			parts = append(parts, render.CountAs(count, one, many))
+			parts = append(parts, quantity.CountAs(count, one, many))
 		}
 	}
 	add(written, "new", "new")
@@ -45,7 +46,7 @@ func PrintChanges(w io.Writer, changes receive.Changes) error {
 		if c.Action == receive.Unchanged {
 			continue
 		}
-		line := fmt.Sprintf("%-8s  %s", c.Action, render.Printable(c.Path))
+		line := fmt.Sprintf("%-8s  %s", c.Action, termtext.Printable(c.Path))
 		if c.Reason != "" {
 			line += " (" + c.Reason + ")"
 		}

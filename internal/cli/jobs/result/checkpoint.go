@@ -9,7 +9,7 @@ import (
 	"os"
 
 	"github.com/meshnode/meshnode/api"
-	"github.com/meshnode/meshnode/internal/cli/clierr"
+	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/cli/jobs/receive"
 	"github.com/meshnode/meshnode/internal/core/task/shellcmd"
 	"github.com/meshnode/meshnode/internal/server/localapi"
@@ -20,10 +20,10 @@ import (
 func (o Output) fetchCheckpoint(ctx context.Context, c *localapi.Client, st api.JobStatus, stderr io.Writer) error {
 	hasSeveral := st.Parts > 1 || st.Kind().Traits().Repeats
 	if hasSeveral && o.Run == "" {
-		return clierr.WithHint(fmt.Errorf("each task of job %s has its own checkpoint", st.Job), "select one with --task")
+		return cause.WithHint(fmt.Errorf("each task of job %s has its own checkpoint", st.Job), "select one with --task")
 	}
 	if entries, _ := os.ReadDir(o.Files); len(entries) > 0 || o.Force {
-		return clierr.WithHint(errors.New("a checkpoint must not be mixed with other files, such as those of an earlier one"),
+		return cause.WithHint(errors.New("a checkpoint must not be mixed with other files, such as those of an earlier one"),
 			"name a new or empty directory with --files, and omit --force")
 	}
 	task := route.Task{Job: st.Job, Name: cmp.Or(o.Run, "0/0")}

@@ -7,7 +7,9 @@ import (
 	"io"
 
 	"github.com/meshnode/meshnode/api"
-	"github.com/meshnode/meshnode/internal/cli/clierr"
+	"github.com/meshnode/meshnode/internal/base/cause"
+	"github.com/meshnode/meshnode/internal/base/quantity"
+	"github.com/meshnode/meshnode/internal/base/termtext"
 	"github.com/meshnode/meshnode/internal/cli/jobs/effects"
 	"github.com/meshnode/meshnode/internal/cli/jobs/receive"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
@@ -67,12 +69,12 @@ func (o Output) collectCommands(ctx context.Context, c *localapi.Client, st api.
 func incomplete(st api.JobStatus, names render.Names) error {
 	err := fmt.Errorf("the result is incomplete: the job %s", endedText(st))
 	if st.State == protocol.StateFailed {
-		err = fmt.Errorf("%w: %s", err, render.Printable(names.Replace(st.Error)))
+		err = fmt.Errorf("%w: %s", err, termtext.Printable(names.Replace(st.Error)))
 	}
 	if st.Cause == protocol.CauseDependency {
-		return clierr.WithHint(err, "retry the dependency, and then this job with: meshnode job retry "+st.Job.String()+" --after NEW")
+		return cause.WithHint(err, "retry the dependency, and then this job with: meshnode job retry "+st.Job.String()+" --after NEW")
 	}
-	return clierr.WithHint(err, "run what is missing with: meshnode job retry "+st.Job.String())
+	return cause.WithHint(err, "run what is missing with: meshnode job retry "+st.Job.String())
 }
 
 // Stopped returns the commands of a job that were stopped and have left a report. If the job has ended, it
@@ -90,7 +92,7 @@ func Stopped(ctx context.Context, c *localapi.Client, job protocol.CID) (stopped
 // WarnStopped says that count scripts were stopped, and that their files were written all the same.
 func WarnStopped(w io.Writer, count int) {
 	if count > 0 {
-		fmt.Fprintf(w, "meshnode: warning: the files of %s that did not finish may be incomplete\n", render.Count(count, "script"))
+		fmt.Fprintf(w, "meshnode: warning: the files of %s that did not finish may be incomplete\n", quantity.Count(count, "script"))
 	}
 }
 
@@ -226,22 +228,22 @@ func (r *reportReader) summarize(st api.JobStatus, stderr io.Writer) error {
 	}
 	WarnStopped(stderr, r.stopped)
 	if r.discarded > 0 {
-		fmt.Fprintf(stderr, "meshnode: note: the commands returned %s; --files DIR saves them\n", render.Count(r.discarded, "file"))
+		fmt.Fprintf(stderr, "meshnode: note: the commands returned %s; --files DIR saves them\n", quantity.Count(r.discarded, "file"))
 	}
 	if r.removals > 0 {
-		fmt.Fprintf(stderr, "meshnode: note: the commands removed or moved %s; --files DIR does the same there\n", render.Count(r.removals, "input"))
+		fmt.Fprintf(stderr, "meshnode: note: the commands removed or moved %s; --files DIR does the same there\n", quantity.Count(r.removals, "input"))
 	}
 	switch missing := r.commands - r.total; {
 	case missing > 0 && !st.State.Ended():
-		return clierr.WithHint(fmt.Errorf("the result is partial: %d of %d commands have finished, of which %d failed", r.total, r.commands, r.failed),
+		return cause.WithHint(fmt.Errorf("the result is partial: %d of %d commands have finished, of which %d failed", r.total, r.commands, r.failed),
 			"wait for the rest with: meshnode job wait "+st.Job.String())
 	case missing > 0:
-		fmt.Fprintf(stderr, "meshnode: warning: the job %s, and %d of its %s produced no result\n", endedText(st), missing, render.Count(r.commands, "command"))
+		fmt.Fprintf(stderr, "meshnode: warning: the job %s, and %d of its %s produced no result\n", endedText(st), missing, quantity.Count(r.commands, "command"))
 	}
 	if r.failed == 0 {
 		return nil
 	}
-	return clierr.WithHint(fmt.Errorf("%d of %d commands failed; the first: %d (%s): %s",
-		r.failed, r.total, r.first.Seq, r.first.Text(), render.Printable(r.first.Command)),
+	return cause.WithHint(fmt.Errorf("%d of %d commands failed; the first: %d (%s): %s",
+		r.failed, r.total, r.first.Seq, r.first.Text(), termtext.Printable(r.first.Command)),
 		"see their standard error with: meshnode job logs "+st.Job.String()+" --failed, and run them again with: meshnode job retry "+st.Job.String())
 }

@@ -13,9 +13,11 @@ import (
 	"strings"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/base/location"
+	"github.com/meshnode/meshnode/internal/base/quantity"
+	"github.com/meshnode/meshnode/internal/base/termtext"
 	"github.com/meshnode/meshnode/internal/cli/args/pathcheck"
-	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/jobs/receive"
 	"github.com/meshnode/meshnode/internal/cli/jobs/sent"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
@@ -91,7 +93,7 @@ func (o Output) receiveAndUpload(
 	}
 	var report strings.Builder
 	files.Report(&report)
-	fmt.Fprint(stderr, strings.ReplaceAll(report.String(), files.Dir, render.Printable(strings.TrimRight(o.Files, "/"))))
+	fmt.Fprint(stderr, strings.ReplaceAll(report.String(), files.Dir, termtext.Printable(strings.TrimRight(o.Files, "/"))))
 
 	if location.IsRemote(o.Files) {
 		err = o.uploadFiles(ctx, files.Dir)
@@ -117,7 +119,7 @@ func (o Output) putFiles(ctx context.Context, c *localapi.Client, local string) 
 		_, err = c.Tree().Put(ctx, filepath.Join(local, name), path.Join(dir, name), api.PutOptions{Force: o.Force, KeepLink: true}, nil)
 	}
 	if errors.Is(err, fs.ErrExist) {
-		return clierr.WithHint(pathcheck.Simplify(err), "add --force to replace existing files, or name another directory")
+		return cause.WithHint(pathcheck.Simplify(err), "add --force to replace existing files, or name another directory")
 	}
 	return pathcheck.Simplify(err)
 }
@@ -144,10 +146,10 @@ func fetchLeftovers(ctx context.Context, c *localapi.Client, job protocol.CID, f
 		case err != io.EOF: // ReadReport does not wrap it
 			return render.FetchNames(ctx, c).ReplaceInError(err)
 		case count == 0 && len(dropped) == 0:
-			return clierr.WithHint(fmt.Errorf("no worker has files that job %s did not return", job),
+			return cause.WithHint(fmt.Errorf("no worker has files that job %s did not return", job),
 				"they are kept for three days after a script of meshnode submit has ended, unless its job has secrets")
 		case len(dropped) > 0:
-			return fmt.Errorf("fetched %s, but the workers could not keep others, such as %s", render.Count(count, "file"), render.Printable(dropped[0]))
+			return fmt.Errorf("fetched %s, but the workers could not keep others, such as %s", quantity.Count(count, "file"), termtext.Printable(dropped[0]))
 		}
 		return nil
 	}

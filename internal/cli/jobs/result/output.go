@@ -15,9 +15,9 @@ import (
 	"strings"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/base/shellword"
 	"github.com/meshnode/meshnode/internal/cli/args/pathcheck"
-	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/jobs/receive"
 	"github.com/meshnode/meshnode/internal/cli/remote"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
@@ -68,7 +68,7 @@ func (o Output) Check() error {
 	}
 	info, err := os.Stat(o.Path)
 	if err == nil && info.IsDir() {
-		return clierr.WithHint(fmt.Errorf("%s is a folder", o.Path), "name a file; to create a folder of parts, use --out NEW/ or job result --parts")
+		return cause.WithHint(fmt.Errorf("%s is a folder", o.Path), "name a file; to create a folder of parts, use --out NEW/ or job result --parts")
 	}
 	if err := pathcheck.ParentExists(o.Path); err != nil {
 		return err
@@ -94,9 +94,9 @@ func (o Output) CheckTree(ctx context.Context, c *localapi.Client) error {
 	case err != nil:
 		return pathcheck.Simplify(err)
 	case o.Parts:
-		return clierr.WithHint(fmt.Errorf("%s already exists", o.Path), "name a new folder; nothing was overwritten")
+		return cause.WithHint(fmt.Errorf("%s already exists", o.Path), "name a new folder; nothing was overwritten")
 	case info.Kind == api.KindFolder:
-		return clierr.WithHint(fmt.Errorf("%s is a folder", o.Path), "name a file in it; to create a folder of parts, use --out NEW/ or job result --parts")
+		return cause.WithHint(fmt.Errorf("%s is a folder", o.Path), "name a file in it; to create a folder of parts, use --out NEW/ or job result --parts")
 	default:
 		return nil
 	}
@@ -117,9 +117,9 @@ func (o Output) FetchPlain(ctx context.Context, c *localapi.Client, job protocol
 	provisional, err := o.write(ctx, c, job, stdout)
 	switch {
 	case errors.Is(err, api.ErrNotFinished):
-		return clierr.WithHint(err, "wait for it with: meshnode job wait "+job.String())
+		return cause.WithHint(err, "wait for it with: meshnode job wait "+job.String())
 	case errors.Is(err, api.ErrJobFailed):
-		return clierr.WithHint(render.FetchNames(ctx, c).ReplaceInError(err), "see what happened with: meshnode job logs "+
+		return cause.WithHint(render.FetchNames(ctx, c).ReplaceInError(err), "see what happened with: meshnode job logs "+
 			job.String()+", and get the output of the finished tasks with: meshnode job result "+job.String()+" --partial")
 	case err != nil:
 		return err
@@ -158,7 +158,7 @@ func (o Output) write(ctx context.Context, c *localapi.Client, job protocol.CID,
 func CheckLocal(path string) error {
 	o := Output{Path: path}
 	if name, inTree := o.InTree(); inTree {
-		return clierr.WithHint(fmt.Errorf("%s: the output must be a local file", path),
+		return cause.WithHint(fmt.Errorf("%s: the output must be a local file", path),
 			"to store it in the shared tree, use a pipe: ... | meshnode put - "+shellword.Path(name))
 	}
 	return o.Check()

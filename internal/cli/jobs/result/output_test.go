@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/meshnode/meshnode/internal/cli/clierr"
+	"github.com/meshnode/meshnode/internal/base/cause"
 )
 
 func text(s string) func(io.Writer) error {
@@ -60,7 +60,7 @@ func TestResultIntoTree(t *testing.T) {
 	if name, inTree := o.InTree(); !inTree || name != "/data/out.txt" || o.Check() != nil {
 		t.Errorf("%q, %v, %v", name, inTree, o.Check())
 	}
-	var h *clierr.HintError
+	var h *cause.HintError
 	if err := CheckLocal(o.Path); !errors.As(err, &h) || !strings.Contains(h.Hint, "meshnode put - /data/out.txt") {
 		t.Errorf("got %v", err)
 	}

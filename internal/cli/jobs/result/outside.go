@@ -10,7 +10,8 @@ import (
 	"strings"
 
 	"github.com/meshnode/meshnode/internal/base/location"
-	"github.com/meshnode/meshnode/internal/cli/ui/render"
+	"github.com/meshnode/meshnode/internal/base/quantity"
+	"github.com/meshnode/meshnode/internal/base/termtext"
 	"github.com/meshnode/meshnode/internal/core/task/shellcmd"
 )
 
@@ -42,7 +43,7 @@ func (o outsideFiles) print(w io.Writer, dir string) {
 	}
 	dir = strings.TrimRight(location.Redact(dir), "/")
 	fmt.Fprintf(w, "meshnode: note: --files writes only below %s/, so the job's own paths differ for %s:\n",
-		render.Printable(dir), render.Count(len(o), "file"))
+		termtext.Printable(dir), quantity.Count(len(o), "file"))
 	shown := o
 	if len(o) > maxOutside {
 		shown = outsideFiles{}
@@ -52,7 +53,7 @@ func (o outsideFiles) print(w io.Writer, dir string) {
 	}
 	names := slices.Sorted(maps.Keys(shown))
 	for _, name := range names[:min(len(names), maxOutside)] {
-		fmt.Fprintf(w, "  %s belongs at %s\n", render.Printable(dir+"/"+name), render.Printable(shown[name]))
+		fmt.Fprintf(w, "  %s belongs at %s\n", termtext.Printable(dir+"/"+name), termtext.Printable(shown[name]))
 	}
 	if len(names) > maxOutside {
 		fmt.Fprintf(w, "  and %d more\n", len(names)-maxOutside)

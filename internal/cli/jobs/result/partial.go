@@ -11,7 +11,7 @@ import (
 	"slices"
 
 	"github.com/meshnode/meshnode/api"
-	"github.com/meshnode/meshnode/internal/cli/ui/render"
+	"github.com/meshnode/meshnode/internal/base/quantity"
 	"github.com/meshnode/meshnode/internal/server/localapi"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -37,7 +37,7 @@ func (o Output) collectPartial(ctx context.Context, c *localapi.Client, st api.J
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(stderr, "meshnode: warning: the job %s; this output comes from %d of its %s\n", endedText(st), len(done), render.Count(st.Parts, "task"))
+	fmt.Fprintf(stderr, "meshnode: warning: the job %s; this output comes from %d of its %s\n", endedText(st), len(done), quantity.Count(st.Parts, "task"))
 	return o.writePieces(ctx, stdout, func(open openFunc) error {
 		for _, d := range done {
 			w, err := open(d.Index)

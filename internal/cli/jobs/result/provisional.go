@@ -7,7 +7,7 @@ import (
 	"io"
 
 	"github.com/meshnode/meshnode/api"
-	"github.com/meshnode/meshnode/internal/cli/clierr"
+	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/cli/ui/progress"
 	"github.com/meshnode/meshnode/internal/server/localapi"
 	"github.com/meshnode/meshnode/protocol"
@@ -42,7 +42,7 @@ func (o Output) FetchProvisional(ctx context.Context, source resultSource, st ap
 			return err
 		}
 		if st.Root != first && out.written > 0 {
-			return clierr.WithHint(errResultReplaced, "discard it, and get the whole result with: meshnode job result "+st.Job.String())
+			return cause.WithHint(errResultReplaced, "discard it, and get the whole result with: meshnode job result "+st.Job.String())
 		}
 		out.skip = out.written
 		return source.Cat(ctx, st.Root, out)

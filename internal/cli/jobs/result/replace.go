@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/meshnode/meshnode/internal/cli/clierr"
+	"github.com/meshnode/meshnode/internal/base/cause"
 )
 
 // maxLinks bounds the symbolic links that lead to a new file, as in Linux.
@@ -91,7 +91,7 @@ func checkWritable(path string) error {
 		return err
 	}
 	if err := unix.Access(sibling(to.path, "."), unix.W_OK); err != nil {
-		return clierr.WithHint(fmt.Errorf("%s: cannot create a file in the directory %s: %w", path, filepath.Dir(to.path), err),
+		return cause.WithHint(fmt.Errorf("%s: cannot create a file in the directory %s: %w", path, filepath.Dir(to.path), err),
 			"name a file in another directory, or redirect standard output instead")
 	}
 	return nil

@@ -9,7 +9,8 @@ import (
 	"slices"
 
 	"github.com/meshnode/meshnode/api"
-	"github.com/meshnode/meshnode/internal/cli/clierr"
+	"github.com/meshnode/meshnode/internal/base/cause"
+	"github.com/meshnode/meshnode/internal/base/termtext"
 	"github.com/meshnode/meshnode/internal/cli/frontend/dirrecord"
 	"github.com/meshnode/meshnode/internal/cli/jobs/receive"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
@@ -23,15 +24,15 @@ import (
 // an error unless the run has succeeded.
 func (o Output) collectOnNode(ctx context.Context, c *localapi.Client, st api.JobStatus, stdout, stderr io.Writer) error {
 	if !st.Commands {
-		return clierr.WithHint(errors.New("--node selects a run of a job of submit or each, and this job is neither"), "remove --node")
+		return cause.WithHint(errors.New("--node selects a run of a job of submit or each, and this job is neither"), "remove --node")
 	}
 	names := render.FetchNames(ctx, c)
 	run, err := o.findOnNode(ctx, c, st, names)
 	if err != nil {
-		return clierr.WithHint(err, "list the runs with: meshnode job runs "+st.Job.String())
+		return cause.WithHint(err, "list the runs with: meshnode job runs "+st.Job.String())
 	}
 
-	title := fmt.Sprintf("the run of task %s on %s", run.Task, render.Printable(names.Short(run.Worker)))
+	title := fmt.Sprintf("the run of task %s on %s", run.Task, termtext.Printable(names.Short(run.Worker)))
 	if !run.Counts {
 		fmt.Fprintf(stderr, "meshnode: note: %s does not count, so this is not the job's result\n", title)
 	}
@@ -40,9 +41,9 @@ func (o Output) collectOnNode(ctx context.Context, c *localapi.Client, st api.Jo
 	case err != nil:
 		return err
 	case run.Reason != "":
-		return fmt.Errorf("%s was stopped, so its output and files may be incomplete: %s", title, render.Printable(run.Reason))
+		return fmt.Errorf("%s was stopped, so its output and files may be incomplete: %s", title, termtext.Printable(run.Reason))
 	case failure != nil:
-		return clierr.WithHint(fmt.Errorf("%s failed: %s", title, render.Printable(failure.Text())),
+		return cause.WithHint(fmt.Errorf("%s failed: %s", title, termtext.Printable(failure.Text())),
 			fmt.Sprintf("see its log with: meshnode job logs %s --task %s", st.Job, run.Task))
 	}
 	return nil

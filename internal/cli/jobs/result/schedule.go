@@ -8,7 +8,7 @@ import (
 	"io"
 
 	"github.com/meshnode/meshnode/api"
-	"github.com/meshnode/meshnode/internal/cli/clierr"
+	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/internal/server/localapi"
 	"github.com/meshnode/meshnode/internal/server/localapi/route"
@@ -21,14 +21,14 @@ type schedule struct{ batch }
 func (schedule) collect(ctx context.Context, c *localapi.Client, o Output, st api.JobStatus, stdout, stderr io.Writer) error {
 	run, err := findRun(ctx, c, st, cmp.Or(o.Run, "latest"))
 	if err != nil {
-		return clierr.WithHint(err, "list the runs with: meshnode job runs "+st.Job.String())
+		return cause.WithHint(err, "list the runs with: meshnode job runs "+st.Job.String())
 	}
 	fmt.Fprintf(stderr, "meshnode: run %d, scheduled for %s\n", run.Index, render.Time(&run.Scheduled))
 	failure, err := o.collectReport(ctx, c, st, run.Task, run.Report, stdout, stderr)
 	if err != nil || failure == nil {
 		return err
 	}
-	return clierr.WithHint(fmt.Errorf("run %d failed: %s", run.Index, failure.Text()),
+	return cause.WithHint(fmt.Errorf("run %d failed: %s", run.Index, failure.Text()),
 		fmt.Sprintf("see its log with: meshnode job logs %s --task %d", st.Job, run.Index))
 }
 

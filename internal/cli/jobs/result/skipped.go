@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	"github.com/meshnode/meshnode/api"
-	"github.com/meshnode/meshnode/internal/cli/clierr"
-	"github.com/meshnode/meshnode/internal/cli/ui/render"
+	"github.com/meshnode/meshnode/internal/base/cause"
+	"github.com/meshnode/meshnode/internal/base/quantity"
 	"github.com/meshnode/meshnode/internal/server/localapi"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -19,7 +19,7 @@ const maxReasons = 10
 // counts a job's failed items. It returns nil if there are none.
 func SkippedTasks(ctx context.Context, c *localapi.Client, st api.JobStatus) error {
 	if st.Items > 0 && st.CommandsFailed > 0 {
-		return clierr.WithHint(fmt.Errorf("%d of %s failed", st.CommandsFailed, render.Count(st.Items, "item")),
+		return cause.WithHint(fmt.Errorf("%d of %s failed", st.CommandsFailed, quantity.Count(st.Items, "item")),
 			`their lines have the field "error"; see the tracebacks with: meshnode job logs `+st.Job.String())
 	}
 	if !st.Policy.KeepGoing {
@@ -46,7 +46,7 @@ func SkippedTasks(ctx context.Context, c *localapi.Client, st api.JobStatus) err
 	if failed > len(why) {
 		text += fmt.Sprintf("\nand %d more", failed-len(why))
 	}
-	return clierr.WithHint(fmt.Errorf("the result is incomplete: the program failed in %s\n%s", render.Count(failed, "task"), text),
+	return cause.WithHint(fmt.Errorf("the result is incomplete: the program failed in %s\n%s", quantity.Count(failed, "task"), text),
 		"read every task's log with: meshnode job logs "+st.Job.String())
 }
 

@@ -9,9 +9,9 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/cli/args/input"
 	"github.com/meshnode/meshnode/internal/cli/args/resolve"
-	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/frontend/envplan"
 	"github.com/meshnode/meshnode/internal/cli/frontend/pipeline"
 	"github.com/meshnode/meshnode/internal/cli/jobs/pythonenv"
@@ -57,7 +57,7 @@ func (n socketNode) Submit(ctx context.Context, spec api.JobSpec, report api.Pro
 	id, err := n.Client.Submit(ctx, spec, report)
 	switch {
 	case err != nil && ctx.Err() != nil:
-		return "", clierr.WithHint(err, "the job was probably not accepted; check with: meshnode job ls")
+		return "", cause.WithHint(err, "the job was probably not accepted; check with: meshnode job ls")
 	case err != nil:
 		return "", advice.Submit(ctx, render.FetchNames(ctx, n).ReplaceInError(err))
 	}

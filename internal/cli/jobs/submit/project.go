@@ -7,7 +7,7 @@ import (
 	"io"
 
 	"github.com/meshnode/meshnode/api"
-	"github.com/meshnode/meshnode/internal/cli/clierr"
+	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/cli/frontend/project"
 	"github.com/meshnode/meshnode/internal/cli/ui/advice"
 	"github.com/meshnode/meshnode/internal/cli/ui/notice"
@@ -24,7 +24,7 @@ func ConfirmSize(ctx context.Context, err error, stdin io.Reader, stderr io.Writ
 	if !ok {
 		return err
 	}
-	refusal := clierr.WithHint(err, "add --allow-large to send it, or list what the job does not need in "+project.IgnoreFile)
+	refusal := cause.WithHint(err, "add --allow-large to send it, or list what the job does not need in "+project.IgnoreFile)
 	if !render.Confirm(ctx, stdin, stderr, large.Error()+"; send it?") {
 		return cmp.Or(context.Cause(ctx), refusal)
 	}

@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"github.com/meshnode/meshnode/api"
-	"github.com/meshnode/meshnode/internal/cli/clierr"
+	"github.com/meshnode/meshnode/internal/base/cause"
+	"github.com/meshnode/meshnode/internal/base/termtext"
 	"github.com/meshnode/meshnode/internal/cli/ui/advice"
-	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -57,7 +57,7 @@ func (s *Safety) Observe(st api.JobStatus) string {
 func CommitOutcome(st api.JobStatus) string {
 	switch {
 	case st.CommitError != "":
-		return "meshnode: warning: the job depends on this node, because its inputs cannot be copied yet: " + render.Printable(st.CommitError)
+		return "meshnode: warning: the job depends on this node, because its inputs cannot be copied yet: " + termtext.Printable(st.CommitError)
 	case st.Copies < 2:
 		return "meshnode: warning: the job has only one copy of its inputs, because they were stored so or no other node has room"
 	}
@@ -70,7 +70,7 @@ func (s *Safety) Disconnected(err error, job protocol.CID, flags, more string) e
 		return advice.Disconnected(err, job, flags, more)
 	}
 	err = fmt.Errorf("%w\nwhen last seen, the job's inputs were not yet copied to other nodes; some of its tasks or commands may have run", err)
-	return clierr.WithRemoteHint(err,
+	return cause.WithRemoteHint(err,
 		fmt.Sprintf("a node that is stopped or drained tries to hand its jobs over, so on another node, or on this one after a restart, "+
 			"run: meshnode job wait %s; meshnode job result %s%s\nif the job fails or waits for this node, run the command again", job, job, flags))
 }

@@ -18,7 +18,10 @@ import (
 	"strings"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/base/location"
+	"github.com/meshnode/meshnode/internal/base/shellword"
+	"github.com/meshnode/meshnode/internal/base/termtext"
 	"github.com/meshnode/meshnode/internal/cli/args/input"
 	"github.com/meshnode/meshnode/internal/cli/args/pathcheck"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
@@ -123,7 +126,7 @@ func (o *Request) Run(ctx context.Context, home config.Home, c *localapi.Client,
 	err = o.advise(input.NameInError(ctx, err, o.Spec.AllInputs()), st)
 	as := ""
 	if o.Out.Parts {
-		as = " --parts --out " + render.ShellQuote(o.Out.Path)
+		as = " --parts --out " + shellword.Quote(o.Out.Path)
 	}
 	switch {
 	case advice.IsDisconnected(err):
@@ -136,7 +139,7 @@ func (o *Request) Run(ctx context.Context, home config.Home, c *localapi.Client,
 				hint += fmt.Sprintf("\nit still reads its input files, so leave them unchanged: %v", failed)
 			}
 		}
-		return clierr.WithHint(err, hint)
+		return cause.WithHint(err, hint)
 	}
 	if !o.JSON || !st.Job.Defined() {
 		return err
@@ -196,7 +199,7 @@ func WarnOnlyCopy(ctx context.Context, c *localapi.Client, job protocol.CID, std
 		return
 	}
 	fmt.Fprintf(stderr, "meshnode: warning: %s has the only copy of the job, so keep it running; add a node with: meshnode invite\n",
-		render.Printable(render.FetchNames(ctx, c).Of(st.Stewards[0])))
+		termtext.Printable(render.FetchNames(ctx, c).Of(st.Stewards[0])))
 }
 
 // report prints the job's status as a line of JSON. It goes to standard error if the result went to
@@ -219,11 +222,11 @@ func (o *Request) report(home config.Home, st api.JobStatus, failed error, stdou
 // advise extends the hint of a failed job. Only the client can do this, because it knows both the
 // job's commands and the local files.
 func (o *Request) advise(err error, st api.JobStatus) error {
-	var given *clierr.HintError
+	var given *cause.HintError
 	if st.State != protocol.StateFailed || !errors.As(err, &given) {
 		return err
 	}
-	return clierr.WithHint(err, advice.FailedTask(o.Spec, st, given.Hint))
+	return cause.WithHint(err, advice.FailedTask(o.Spec, st, given.Hint))
 }
 
 // MaxTitle bounds the length of a command in job names and messages.

@@ -12,6 +12,7 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/quantity"
+	"github.com/meshnode/meshnode/internal/base/termtext"
 	"github.com/meshnode/meshnode/internal/cli/ui/explain"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/internal/core/task/ops"
@@ -43,7 +44,7 @@ func printReads(ctx context.Context, c *localapi.Client, job protocol.CID, w io.
 	for _, r := range readers[:min(len(readers), maxReaders)] {
 		parts = append(parts, names.Of(r.Peer)+" "+quantity.FormatBytes(r.Read))
 	}
-	fmt.Fprintf(w, "bytes read by each node: %s\n", render.Printable(render.List(parts, len(readers))))
+	fmt.Fprintf(w, "bytes read by each node: %s\n", termtext.Printable(render.List(parts, len(readers))))
 }
 
 // suggestPartitions adds a hint if the default of one reducer slowed a job down. It asks nothing about a short
@@ -89,7 +90,7 @@ func spreadHint(f api.FileInfo, peers []api.Peer) string {
 		return ""
 	}
 	return fmt.Sprintf("%s has %s for %d workers; jobs read it faster if you store it with: meshnode put --spread",
-		render.Printable(f.Path), render.Copies(f.Copies), workers)
+		termtext.Printable(f.Path), render.Copies(f.Copies), workers)
 }
 
 // printWarnings prints the warnings of a finished job's built-in operations.
@@ -112,7 +113,7 @@ func printWarnings(ctx context.Context, c *localapi.Client, job protocol.CID, sp
 		for _, warning := range ops.Warnings(p.Func, []byte(p.Args), ops.Evidence{Counters: counters, Keys: p.Keys}) {
 			if !printed[warning] {
 				printed[warning] = true
-				fmt.Fprintln(stderr, "meshnode: warning: "+render.Printable(warning))
+				fmt.Fprintln(stderr, "meshnode: warning: "+termtext.Printable(warning))
 			}
 		}
 	}
@@ -126,13 +127,13 @@ func warnParquet(spec *api.JobSpec, out string, stderr io.Writer) {
 		return
 	}
 	if isParquet(out) {
-		fmt.Fprintf(stderr, "meshnode: warning: %s will hold text, because built-in operations do not write Parquet\n", render.Printable(out))
+		fmt.Fprintf(stderr, "meshnode: warning: %s will hold text, because built-in operations do not write Parquet\n", termtext.Printable(out))
 	}
 	for _, s := range spec.Stages {
 		// Only sort and join read raw lines. A job file detects Parquet, or refuses it.
 		readsRawLines := len(s.Steps) > 0 && s.Steps[0].Func == "keys" && !s.Text
 		if at := slices.IndexFunc(s.Inputs, isParquet); at >= 0 && readsRawLines {
-			fmt.Fprintf(stderr, "meshnode: warning: %s is read as lines of text; add --csv to read its rows\n", render.Printable(s.Inputs[at]))
+			fmt.Fprintf(stderr, "meshnode: warning: %s is read as lines of text; add --csv to read its rows\n", termtext.Printable(s.Inputs[at]))
 			return
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/base/termtext"
 	"github.com/meshnode/meshnode/internal/cli/jobs/result"
 	"github.com/meshnode/meshnode/internal/cli/ui/advice"
 	"github.com/meshnode/meshnode/internal/cli/ui/progress"
@@ -43,7 +44,7 @@ func wait(ctx context.Context, c *localapi.Client, job protocol.CID, provisional
 			show.Note(safety.Observe(st))
 		}
 		for _, line := range silences.Observe(time.Now(), st) {
-			show.Note("meshnode: " + render.Printable(line))
+			show.Note("meshnode: " + termtext.Printable(line))
 		}
 		if provisional && st.State == protocol.StateProvisional && withResult == nil {
 			withResult = &st

@@ -8,22 +8,16 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"io/fs"
 	"net"
 	"os"
 	"path/filepath"
 	"strings"
 
-	"github.com/meshnode/meshnode/internal/base/location"
-	"github.com/meshnode/meshnode/internal/cli/clierr"
-	"github.com/meshnode/meshnode/internal/cli/ui/render"
+	"github.com/meshnode/meshnode/internal/base/shellword"
 	"github.com/meshnode/meshnode/internal/core/net/mesh/datadir"
 	"github.com/meshnode/meshnode/internal/server/localapi"
 )
-
-// DirVariable is the environment variable that overrides the default directory.
-const DirVariable = "MESHNODE_DIR"
 
 // Home selects the node that a command talks to. The zero value selects the default one.
 type Home struct {
@@ -36,22 +30,12 @@ type Home struct {
 }
 
 // Path returns the absolute path of the node's directory.
-func (h Home) Path() (string, error) {
-	if dir := h.chosen(); dir != "" {
-		if err := location.Check(dir); err != nil {
-			return "", fmt.Errorf("the node's directory: %w", err)
-		}
-		return filepath.Abs(dir)
-	}
-	user, err := os.UserHomeDir()
-	if err != nil {
-		return "", clierr.WithHint(fmt.Errorf("finding the home directory: %w", err), "set the node's directory with --dir")
-	}
-	return filepath.Join(user, ".meshnode"), nil
-}
+func (h Home) Path() (string, error) { return localapi.NodeDir(h.chosen()) }
 
 // chosen returns the directory that replaces the default one, or "".
-func (h Home) chosen() string { return cmp.Or(h.Temporary, h.Dir, os.Getenv(DirVariable), h.Worker) }
+func (h Home) chosen() string {
+	return cmp.Or(h.Temporary, h.Dir, os.Getenv(localapi.DirVariable), h.Worker)
+}
 
 // IsUnused reports whether h is the default directory and no node was ever started there.
 func (h Home) IsUnused() bool {
@@ -79,7 +63,7 @@ func (h Home) Command() string {
 	if h.Dir == "" {
 		return "meshnode"
 	}
-	return "meshnode --dir " + render.ShellQuote(h.Dir)
+	return "meshnode --dir " + shellword.Quote(h.Dir)
 }
 
 // Dial connects to the running node.

@@ -24,12 +24,13 @@ import (
 	"unicode/utf8"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/base/cgroup"
 	"github.com/meshnode/meshnode/internal/base/lifetime"
 	"github.com/meshnode/meshnode/internal/base/machine"
-	"github.com/meshnode/meshnode/internal/cli/clierr"
+	"github.com/meshnode/meshnode/internal/base/quantity"
+	"github.com/meshnode/meshnode/internal/base/termtext"
 	"github.com/meshnode/meshnode/internal/cli/node/config"
-	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/internal/core/task/gpu"
 	"github.com/meshnode/meshnode/internal/core/task/handover"
 	"github.com/meshnode/meshnode/internal/feature/doctor/checkup"
@@ -83,7 +84,7 @@ func Run(ctx context.Context, home config.Home, o *Options, out io.Writer) error
 	o.Config.Join = strings.TrimSpace(o.Config.Join)
 	o.Config.Memory = divideMemory(o.Memory)
 	if o.Memory > 0 && o.Memory < 1<<20 {
-		fmt.Fprintf(os.Stderr, "meshnode: task-memory is %s, which is too little for most tasks; add a unit, as in 8GiB\n", render.Count(int(o.Memory), "byte"))
+		fmt.Fprintf(os.Stderr, "meshnode: task-memory is %s, which is too little for most tasks; add a unit, as in 8GiB\n", quantity.Count(int(o.Memory), "byte"))
 	}
 	o.Config.Logger = slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: o.LogLevel}))
 	if _, err := cgroup.Delegated(); err != nil { // this must precede the first child process
@@ -130,7 +131,7 @@ func Run(ctx context.Context, home config.Home, o *Options, out io.Writer) error
 	var log *logFile
 	if o.LogFile != "" {
 		if log, err = openLog(o.LogFile); err != nil {
-			return clierr.WithHint(errors.Join(err, n.Close()), "choose a writable file with --log-file")
+			return cause.WithHint(errors.Join(err, n.Close()), "choose a writable file with --log-file")
 		}
 	}
 	chores, stopChores := context.WithCancel(ctx)
@@ -170,7 +171,7 @@ func Run(ctx context.Context, home config.Home, o *Options, out io.Writer) error
 		return startHint(home, o, err)
 	}
 	if ctx.Err() != nil {
-		fmt.Fprintln(os.Stderr, render.Printable(o.Config.Name)+" "+exitText(n))
+		fmt.Fprintln(os.Stderr, termtext.Printable(o.Config.Name)+" "+exitText(n))
 	}
 	return nil
 }
@@ -183,7 +184,7 @@ func (o *Options) leaveTerminal(ctx context.Context, log *logFile) error {
 			return err
 		}
 		fmt.Fprintf(os.Stderr, "%s: %s is up as process %d, version %s\n",
-			time.Now().Format(time.RFC3339), render.Printable(o.Config.Name), os.Getpid(), api.Version)
+			time.Now().Format(time.RFC3339), termtext.Printable(o.Config.Name), os.Getpid(), api.Version)
 		go log.run(ctx)
 	}
 	if o.Ready != nil {
@@ -235,7 +236,7 @@ const nameFile = "name"
 func savedName(dir string, log *slog.Logger) string {
 	path := filepath.Join(dir, nameFile)
 	name, err := os.ReadFile(path)
-	valid := len(name) > 0 && utf8.Valid(name) && render.Printable(string(name)) == string(name)
+	valid := len(name) > 0 && utf8.Valid(name) && termtext.Printable(string(name)) == string(name)
 	switch {
 	case err == nil && valid:
 		return string(name)

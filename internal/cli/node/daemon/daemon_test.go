@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/meshnode/meshnode/internal/cli/clierr"
+	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/cli/node/config"
 	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/protocol"
@@ -43,7 +43,7 @@ func TestStartAdvice(t *testing.T) {
 		{fmt.Errorf("joining: %w: begins only at noon", protocol.ErrExpired), "compare the clocks"},
 		{errors.New("joining: no"), "ask a member of the mesh for a fresh token"},
 	} {
-		var given *clierr.HintError
+		var given *cause.HintError
 		if err := startHint(config.Home{}, o, c.err); !errors.As(err, &given) || !strings.Contains(given.Hint, c.want) {
 			t.Errorf("%v: got hint %q, want %q in it", c.err, given.Hint, c.want)
 		}

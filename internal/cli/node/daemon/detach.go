@@ -11,6 +11,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
 )
 
@@ -90,7 +91,7 @@ func detach(ctx context.Context, cmd *exec.Cmd, timeout time.Duration) (*detache
 		_, err := io.ReadFull(ready, make([]byte, 1))
 		answer <- err
 	}()
-	ctx, cancel := context.WithTimeoutCause(ctx, timeout, clierr.WithHint(
+	ctx, cancel := context.WithTimeoutCause(ctx, timeout, cause.WithHint(
 		fmt.Errorf("the node was not ready within %v", timeout), "fix any problem reported above, or allow more time with --start-timeout"))
 	defer cancel()
 	select {

@@ -8,8 +8,9 @@ import (
 	"sync"
 	"time"
 
+	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/base/lifetime"
-	"github.com/meshnode/meshnode/internal/cli/clierr"
+	"github.com/meshnode/meshnode/internal/base/termtext"
 	"github.com/meshnode/meshnode/internal/cli/jobs/enter"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/internal/server/localapi"
@@ -33,7 +34,7 @@ type Forward struct {
 // ForwardFacts returns a row for each forward.
 func ForwardFacts(forwards []Forward) (rows render.Facts) {
 	for _, f := range forwards {
-		rows.Add("forward", render.Printable(f.Forward+": "+f.State))
+		rows.Add("forward", termtext.Printable(f.Forward+": "+f.State))
 	}
 	return rows
 }
@@ -47,7 +48,7 @@ func (o *Options) availableForwards() (forwards []enter.Standing, err error) {
 		}
 		ln, err := net.Listen("tcp", f.Ports.Local)
 		if err != nil {
-			return nil, clierr.WithHint(fmt.Errorf("--forward %s: %w", text, err),
+			return nil, cause.WithHint(fmt.Errorf("--forward %s: %w", text, err),
 				"choose another local port in --forward, or under forward in config.yaml")
 		}
 		_ = ln.Close() // it has only shown that the port is available

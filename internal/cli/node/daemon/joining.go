@@ -10,10 +10,10 @@ import (
 	"sync"
 	"time"
 
+	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/base/lifetime"
 	"github.com/meshnode/meshnode/internal/base/quantity"
-	"github.com/meshnode/meshnode/internal/cli/clierr"
-	"github.com/meshnode/meshnode/internal/cli/ui/render"
+	"github.com/meshnode/meshnode/internal/base/termtext"
 	"github.com/meshnode/meshnode/internal/server/localapi"
 	"github.com/meshnode/meshnode/node"
 )
@@ -50,7 +50,7 @@ func (j Joining) text() string {
 	if j.Problem != "" {
 		text += " (" + j.Problem + ")"
 	}
-	return render.Printable(text)
+	return termtext.Printable(text)
 }
 
 // hint says how to end the wait.
@@ -113,7 +113,7 @@ func (o *Options) joinWarner() func(Joining) {
 		case !warned:
 			o.warnNotAdmitted(j)
 		case !explained && j.Problem != "" && o.Unadmitted == nil:
-			fmt.Fprintf(os.Stderr, "meshnode: %s\n", render.Printable(j.Problem))
+			fmt.Fprintf(os.Stderr, "meshnode: %s\n", termtext.Printable(j.Problem))
 		}
 		warned = true
 		explained = explained || j.Problem != ""
@@ -140,5 +140,5 @@ func ExplainJoining(err error) error {
 		return err
 	}
 	waiting := fmt.Errorf("the node in %s is waiting to join its mesh: %s", none.Dir, p.Joining.text())
-	return clierr.WithRemoteHint(waiting, p.Joining.hint())
+	return cause.WithRemoteHint(waiting, p.Joining.hint())
 }

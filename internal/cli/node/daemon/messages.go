@@ -10,7 +10,10 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/meshnode/meshnode/internal/base/cause"
+	"github.com/meshnode/meshnode/internal/base/quantity"
 	"github.com/meshnode/meshnode/internal/base/shellword"
+	"github.com/meshnode/meshnode/internal/base/termtext"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/node/config"
 	"github.com/meshnode/meshnode/internal/cli/ui/advice"
@@ -62,7 +65,7 @@ func printBanner(w io.Writer, home config.Home, n *node.Node, o *Options, forwar
 	}
 	rows = append(rows, ForwardFacts(forwards)...)
 	rows.Add("home", st.Dir)
-	rows.Add("tasks", render.Count(st.Slots, "slot")+"; "+may)
+	rows.Add("tasks", quantity.Count(st.Slots, "slot")+"; "+may)
 	rows.Add("portable", portableText(o))
 	if st.Paused != nil {
 		rows.Add("paused", "accepts no work "+st.Paused.String())
@@ -72,7 +75,7 @@ func printBanner(w io.Writer, home config.Home, n *node.Node, o *Options, forwar
 		rows.Add("process", fmt.Sprintf("%d, in the background; stop it with: %s stop", os.Getpid(), home.Command()))
 	}
 	var b strings.Builder
-	fmt.Fprintf(&b, "%s is up\n", render.Printable(st.Name))
+	fmt.Fprintf(&b, "%s is up\n", termtext.Printable(st.Name))
 	_ = render.Table(&b, rows) // a strings.Builder takes everything
 	if n.ForsookMesh() {
 		b.WriteString("The mesh that this node had created was discarded: it had no other members and no data.\n")
@@ -110,57 +113,57 @@ func startHint(home config.Home, o *Options, err error) error {
 	var removed *node.RemovedError
 	var file *node.FileError
 	switch {
-	case errors.As(err, new(*clierr.HintError)): // its source knows best
+	case errors.As(err, new(*cause.HintError)): // its source knows best
 		return err
 	case errors.As(err, &file):
-		return clierr.WithHint(err, file.Hint)
+		return cause.WithHint(err, file.Hint)
 	case errors.Is(err, node.ErrNoSandbox):
-		return clierr.WithHint(err, "without --sandbox, the node runs WebAssembly and built-in jobs only; "+
+		return cause.WithHint(err, "without --sandbox, the node runs WebAssembly and built-in jobs only; "+
 			"if you trust every member with your account, use --allow-exec instead")
 	case errors.Is(err, node.ErrSandboxPath):
-		return clierr.WithHint(err, "give --sandbox-read and --sandbox-write existing paths outside "+o.Config.Dir)
+		return cause.WithHint(err, "give --sandbox-read and --sandbox-write existing paths outside "+o.Config.Dir)
 	case errors.As(err, new(*node.TakenError)):
-		return clierr.WithHint(err, fmt.Sprintf("keep that node and join with a second one in its own directory (meshnode --dir %s "+
+		return cause.WithHint(err, fmt.Sprintf("keep that node and join with a second one in its own directory (meshnode --dir %s "+
 			"start --join TOKEN); or, if you no longer need anything in %s, move it away and repeat this command",
 			shellword.Quote(o.Config.Dir+"-2"), o.Config.Dir))
 	case errors.As(err, &removed) && removed.Subject == removed.Node:
-		return clierr.WithStatus(clierr.WithHint(err, advice.Rejoin(o.Config.Dir)), clierr.StatusRemoved)
+		return clierr.WithStatus(cause.WithHint(err, advice.Rejoin(o.Config.Dir)), clierr.StatusRemoved)
 	case errors.Is(err, node.ErrRemoved):
 		hint := "ask another admin for a new token (meshnode invite), and start again with --join TOKEN"
-		return clierr.WithStatus(clierr.WithHint(err, hint), clierr.StatusRemoved)
+		return clierr.WithStatus(cause.WithHint(err, hint), clierr.StatusRemoved)
 	case errors.Is(err, node.ErrInUse) && o.Config.AllowExec:
-		return clierr.WithHint(err, "if that node refuses native commands, stop it ("+home.Command()+
+		return cause.WithHint(err, "if that node refuses native commands, stop it ("+home.Command()+
 			" stop) and start it again with --allow-exec; or start a second node with another --dir")
 	case errors.Is(err, node.ErrInUse) && o.Config.Join != "":
-		return clierr.WithHint(err, "to make that node join, stop it ("+home.Command()+
+		return cause.WithHint(err, "to make that node join, stop it ("+home.Command()+
 			" stop) and repeat this command; or join with a second node in another --dir")
 	case errors.Is(err, node.ErrInUse):
-		return clierr.WithHint(err, "talk to it with: "+home.Command()+" status; or start a second node with another --dir")
+		return cause.WithHint(err, "talk to it with: "+home.Command()+" status; or start a second node with another --dir")
 	case errors.Is(err, storage.ErrDamaged):
-		return clierr.WithHint(err, "rebuild the database with: "+home.Command()+" check; then start the node, and it fetches missing data from other nodes")
+		return cause.WithHint(err, "rebuild the database with: "+home.Command()+" check; then start the node, and it fetches missing data from other nodes")
 	case errors.Is(err, node.ErrNoToken):
-		return clierr.WithHint(err, "ask a member for a token (meshnode invite) and start with --join TOKEN; or omit --bootstrap to create a new mesh")
+		return cause.WithHint(err, "ask a member for a token (meshnode invite) and start with --join TOKEN; or omit --bootstrap to create a new mesh")
 	case errors.Is(err, node.ErrSwarmKey), errors.Is(err, node.ErrSwarmKeyFile):
-		return clierr.WithHint(err, "pass the private network's swarm.key file, as in: --ipfs-swarm-key ~/.ipfs/swarm.key")
+		return cause.WithHint(err, "pass the private network's swarm.key file, as in: --ipfs-swarm-key ~/.ipfs/swarm.key")
 	case errors.Is(err, node.ErrIPFSListen):
-		return clierr.WithHint(err, "choose another address with --ipfs-listen, or any free port of this machine with --ipfs-listen /ip4/127.0.0.1/tcp/0")
+		return cause.WithHint(err, "choose another address with --ipfs-listen, or any free port of this machine with --ipfs-listen /ip4/127.0.0.1/tcp/0")
 	case errors.Is(err, syscall.EADDRINUSE):
-		return clierr.WithHint(err, "choose another port, or any free one with --listen "+anyPort(o.Config.Listen))
+		return cause.WithHint(err, "choose another port, or any free one with --listen "+anyPort(o.Config.Listen))
 	case errors.Is(err, syscall.ENOTDIR):
-		return clierr.WithHint(err, "move the file that is in the way of the directory, or choose another directory with --dir")
+		return cause.WithHint(err, "move the file that is in the way of the directory, or choose another directory with --dir")
 	case errors.Is(err, syscall.ENOSPC):
-		return clierr.WithHint(err, "free some space in "+o.Config.Dir+", or choose another disk with --dir")
+		return cause.WithHint(err, "free some space in "+o.Config.Dir+", or choose another disk with --dir")
 	case errors.Is(err, os.ErrPermission):
-		return clierr.WithHint(err, "choose a writable directory with --dir")
+		return cause.WithHint(err, "choose a writable directory with --dir")
 	case errors.Is(err, node.ErrRegionFull):
-		return clierr.WithHint(err, "choose another region, such as --region "+shellword.Quote(o.Config.Region+"2"))
+		return cause.WithHint(err, "choose another region, such as --region "+shellword.Quote(o.Config.Region+"2"))
 	case o.Config.Join != "" && errors.Is(err, protocol.ErrExpired):
-		return clierr.WithHint(err, "compare the clocks of this machine and the one that created the token; "+
+		return cause.WithHint(err, "compare the clocks of this machine and the one that created the token; "+
 			"if both are right, create a new token there (meshnode invite)")
 	case o.Config.Join != "":
-		return clierr.WithHint(err, "ask a member of the mesh for a fresh token (meshnode invite)")
+		return cause.WithHint(err, "ask a member of the mesh for a fresh token (meshnode invite)")
 	}
-	return clierr.WithHint(err, "see what is wrong with: "+home.Command()+" doctor; for usage, see: meshnode start --help")
+	return cause.WithHint(err, "see what is wrong with: "+home.Command()+" doctor; for usage, see: meshnode start --help")
 }
 
 // RecordExit records the error with which a node exited, for doctor. Doctor detects a locked

@@ -10,8 +10,10 @@ import (
 	"time"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/base/lifetime"
-	"github.com/meshnode/meshnode/internal/cli/clierr"
+	"github.com/meshnode/meshnode/internal/base/quantity"
+	"github.com/meshnode/meshnode/internal/base/termtext"
 	"github.com/meshnode/meshnode/internal/cli/node/config"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/internal/feature/doctor/checkup"
@@ -51,11 +53,11 @@ func Restart(ctx context.Context, home config.Home, c *localapi.Client, now bool
 
 	r.Restart, err = route.Restart.Call(ctx, c, api.RestartOptions{Program: program, Now: now})
 	if errors.Is(err, route.ErrOldNode) {
-		return r, clierr.WithHint(errors.New("the node runs an earlier release, which cannot keep its scripts through a restart"),
+		return r, cause.WithHint(errors.New("the node runs an earlier release, which cannot keep its scripts through a restart"),
 			"this once, let them finish, and then "+coldRestart(home, p.Supervisor))
 	}
 	if errors.Is(err, api.ErrInput) {
-		return r, clierr.WithHint(err, "nothing has changed; repeat the command once that is resolved")
+		return r, cause.WithHint(err, "nothing has changed; repeat the command once that is resolved")
 	}
 	if err != nil || !r.Began {
 		return r, err
@@ -63,9 +65,9 @@ func Restart(ctx context.Context, home config.Home, c *localapi.Client, now bool
 
 	adopted, err := awaitAdoption(ctx, dir, p)
 	if ctx.Err() != nil {
-		return r, clierr.WithHint(context.Cause(ctx), "the node is still restarting")
+		return r, cause.WithHint(context.Cause(ctx), "the node is still restarting")
 	} else if err != nil {
-		return r, clierr.WithHint(err, "its scripts start again from their checkpoints; see what is wrong with: "+home.Command()+" doctor")
+		return r, cause.WithHint(err, "its scripts start again from their checkpoints; see what is wrong with: "+home.Command()+" doctor")
 	}
 	r.Version, r.Kept, r.Lost = adopted.Version, adopted.Kept, adopted.Ended
 	return r, nil
@@ -110,15 +112,15 @@ func DescribeWork(work []api.LocalWork, why bool) (lines []string) {
 		work = slices.DeleteFunc(work, func(w api.LocalWork) bool { return w.Job == first.Job && w.Name == first.Name && w.Why == first.Why })
 		count -= len(work)
 
-		line := render.Printable(cmp.Or(first.Name, "unnamed"))
+		line := termtext.Printable(cmp.Or(first.Name, "unnamed"))
 		if first.Job.Defined() {
-			line = fmt.Sprintf("%s of %s (job %s)", render.Count(count, "task"), line, first.Job)
+			line = fmt.Sprintf("%s of %s (job %s)", quantity.Count(count, "task"), line, first.Job)
 		}
 		if !first.Since.IsZero() {
 			line += ", running for " + render.Duration(time.Since(first.Since).Round(time.Second))
 		}
 		if why {
-			line += ": " + render.Printable(first.Why)
+			line += ": " + termtext.Printable(first.Why)
 		}
 		lines = append(lines, line)
 	}

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/meshnode/meshnode/internal/base/cgroup"
-	"github.com/meshnode/meshnode/internal/cli/ui/render"
+	"github.com/meshnode/meshnode/internal/base/shellword"
 )
 
 // ServiceVariable is set by the services that meshnode service installs. Its value is the
@@ -68,9 +68,9 @@ func (s Supervisor) command(systemd, launchd string) string {
 		sudo, scope = "sudo ", ""
 	}
 	if s.Manager == Launchd {
-		return sudo + "launchctl " + launchd + " " + render.ShellQuote(s.Target())
+		return sudo + "launchctl " + launchd + " " + shellword.Quote(s.Target())
 	}
-	return sudo + "systemctl " + scope + systemd + " " + render.ShellQuote(s.Name)
+	return sudo + "systemctl " + scope + systemd + " " + shellword.Quote(s.Name)
 }
 
 // ownSupervisor returns the service whose main process this is, or nil.

@@ -9,8 +9,8 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/base/lifetime"
-	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/node/config"
 	"github.com/meshnode/meshnode/internal/server/localapi"
 )
@@ -58,10 +58,10 @@ func Stop(ctx context.Context, home config.Home) (Process, error) {
 			return *p, err
 		}
 		if !lifetime.Sleep(ctx, exitPoll) {
-			return *p, clierr.WithHint(context.Cause(ctx), "the node is still stopping; wait for it with: meshnode stop")
+			return *p, cause.WithHint(context.Cause(ctx), "the node is still stopping; wait for it with: meshnode stop")
 		}
 	}
-	return *p, clierr.WithHint(fmt.Errorf("the node did not stop within %v", limit), fmt.Sprintf("kill it, which loses no data, with: kill -9 %d", p.PID))
+	return *p, cause.WithHint(fmt.Errorf("the node did not stop within %v", limit), fmt.Sprintf("kill it, which loses no data, with: kill -9 %d", p.PID))
 }
 
 // elsewhereError is the error for a process whose ID is unknown here.
@@ -70,7 +70,7 @@ func elsewhereError(dir string, p *Process) error {
 	if host, _ := os.Hostname(); p.Host != "" && p.Host != host {
 		err = fmt.Errorf("%w: %s", err, p.Host)
 	}
-	return clierr.WithHint(err, "run this command there")
+	return cause.WithHint(err, "run this command there")
 }
 
 // terminate signals a node's process if running reports that it still holds its lock.
@@ -106,6 +106,6 @@ func whyNoProcess(home config.Home, dir string, err error) error {
 	if err != nil {
 		return err
 	}
-	return clierr.WithHint(fmt.Errorf("the node in %s is part of another program, or was started by an earlier release", dir),
+	return cause.WithHint(fmt.Errorf("the node in %s is part of another program, or was started by an earlier release", dir),
 		"stop its process with Ctrl-C or SIGTERM")
 }

@@ -10,8 +10,8 @@ import (
 	"strings"
 
 	"github.com/meshnode/meshnode/internal/base/shellword"
+	"github.com/meshnode/meshnode/internal/base/termtext"
 	"github.com/meshnode/meshnode/internal/cli/args/input"
-	"github.com/meshnode/meshnode/internal/cli/ui/render"
 )
 
 // A token on the command line is visible in the shell's history and the process list. Standard
@@ -30,7 +30,7 @@ func ReadTokenFile(path string, stderr io.Writer) (string, error) {
 	const others = 0o077
 	if info, err := f.Stat(); err == nil && info.Mode().IsRegular() && info.Mode().Perm()&others != 0 {
 		fmt.Fprintf(stderr, "meshnode: warning: other users can read the token in %s; protect it with: chmod 600 %s\n",
-			render.Printable(path), shellword.Path(path))
+			termtext.Printable(path), shellword.Path(path))
 	}
 	token, err := tokenLine(f)
 	if err != nil {

@@ -10,7 +10,8 @@ import (
 	"fmt"
 	"io/fs"
 
-	"github.com/meshnode/meshnode/internal/cli/clierr"
+	"github.com/meshnode/meshnode/internal/base/cause"
+	"github.com/meshnode/meshnode/internal/base/quantity"
 	"github.com/meshnode/meshnode/internal/cli/node/config"
 	"github.com/meshnode/meshnode/internal/cli/node/daemon"
 	"github.com/meshnode/meshnode/internal/cli/ui/advice"
@@ -40,7 +41,7 @@ func CheckStore(ctx context.Context, home config.Home, rate int64, progress node
 	case ctx.Err() != nil:
 		err = context.Cause(ctx)
 	case errors.Is(err, fs.ErrNotExist):
-		err = clierr.WithHint(err, "set the node's directory with --dir")
+		err = cause.WithHint(err, "set the node's directory with --dir")
 	}
 	return done, err
 }
@@ -51,10 +52,10 @@ func treeProblem(home config.Home, tree *node.TreeCheck) error {
 	case tree == nil:
 		return nil
 	case tree.Error != "":
-		return clierr.WithHint(errors.New("the check of the shared tree did not finish: "+tree.Error),
+		return cause.WithHint(errors.New("the check of the shared tree did not finish: "+tree.Error),
 			"start the offline nodes (see: "+home.Command()+" peer ls) and check again, on a node with the submit role")
 	case len(tree.Missing) > 0:
-		return clierr.WithHint(fmt.Errorf("no live node has the content of %s", render.Count(len(tree.Missing), "file")),
+		return cause.WithHint(fmt.Errorf("no live node has the content of %s", quantity.Count(len(tree.Missing), "file")),
 			"start the offline nodes (see: "+home.Command()+" peer ls) and check again; or store a file again with: "+
 				home.Command()+" put --force FILE PATH; or remove it")
 	}
@@ -68,13 +69,13 @@ func RemainingDamage(home config.Home, done node.Checked) error {
 	case len(done.Lost)+lost == 0:
 		return treeProblem(home, done.Tree)
 	case done.Stopped:
-		return clierr.WithHint(errors.New("this node has damaged or missing blocks"),
+		return cause.WithHint(errors.New("this node has damaged or missing blocks"),
 			"start the node so that it fetches them from other nodes, then run: "+home.Command()+" check")
 	case len(done.Lost) == 0:
-		return clierr.WithHint(fmt.Errorf("%s could not be fetched from another node; no content on this node needs them",
-			render.Count(lost, "damaged block")), "check this machine's disk")
+		return cause.WithHint(fmt.Errorf("%s could not be fetched from another node; no content on this node needs them",
+			quantity.Count(lost, "damaged block")), "check this machine's disk")
 	}
-	return clierr.WithHint(fmt.Errorf("no live node has the missing blocks of %s", render.Roots(len(done.Lost))),
+	return cause.WithHint(fmt.Errorf("no live node has the missing blocks of %s", render.Roots(len(done.Lost))),
 		"start the offline nodes ("+home.Command()+" peer ls) and check again; or add the original file again, "+
 			"which writes only the missing blocks; or remove it with: "+home.Command()+" unpin CID, or fs rm PATH")
 }
@@ -101,7 +102,7 @@ func Findings(ctx context.Context, home config.Home) ([]node.Finding, error) {
 		if silent, ok := errors.AsType[*localapi.SilentError](err); ok && len(found) > 0 { // the first finding describes the process
 			found[0].Text, found[0].Hint = silent.Error(), advice.Unresponsive(silent)
 		}
-		if waiting, ok := errors.AsType[*clierr.HintError](daemon.ExplainJoining(err)); ok && len(found) > 0 {
+		if waiting, ok := errors.AsType[*cause.HintError](daemon.ExplainJoining(err)); ok && len(found) > 0 {
 			found[0].Text, found[0].Hint = waiting.Error(), waiting.Hint
 		}
 		return found, context.Cause(ctx)

@@ -11,8 +11,8 @@ import (
 	"strings"
 	"syscall"
 
+	"github.com/meshnode/meshnode/internal/base/shellword"
 	"github.com/meshnode/meshnode/internal/cli/node/service"
-	"github.com/meshnode/meshnode/internal/cli/ui/render"
 )
 
 // packagedProfile is the AppArmor profile that the Debian package ships for packagedProgram.
@@ -41,7 +41,7 @@ func (m Machine) appArmor() *Fix {
 	if err := m.checkProgram(); err != nil {
 		fix.Advice = fmt.Sprintf("A profile cannot name this program, because %v.\n"+
 			"Install the Debian package, or run the node from a copy that root owns:\n"+
-			"sudo install %s /usr/local/bin/meshnode && /usr/local/bin/meshnode doctor --fix", err, render.ShellQuote(m.Program))
+			"sudo install %s /usr/local/bin/meshnode && /usr/local/bin/meshnode doctor --fix", err, shellword.Quote(m.Program))
 		return fix
 	}
 

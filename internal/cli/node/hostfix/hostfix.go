@@ -11,8 +11,8 @@ import (
 	"path/filepath"
 	"strings"
 
+	"github.com/meshnode/meshnode/internal/base/shellword"
 	"github.com/meshnode/meshnode/internal/cli/node/service"
-	"github.com/meshnode/meshnode/internal/cli/ui/render"
 )
 
 // Machine is the subject of fixes.
@@ -49,7 +49,7 @@ func (f Fix) String() string {
 	if f.Automatic() {
 		b.WriteString("  run:")
 		for _, word := range f.Command {
-			b.WriteString(" " + render.ShellQuote(word))
+			b.WriteString(" " + shellword.Quote(word))
 		}
 		b.WriteString("\n")
 	}

@@ -7,7 +7,7 @@ import (
 	"io"
 	"slices"
 
-	"github.com/meshnode/meshnode/internal/cli/clierr"
+	"github.com/meshnode/meshnode/internal/base/cause"
 )
 
 // Offer prints the machine's fixes, and then applies them if consent returns true. A fix that fails does
@@ -28,7 +28,7 @@ func (m Machine) Offer(ctx context.Context, out io.Writer, consent func() bool) 
 		}
 	}
 	if slices.ContainsFunc(fixes, Fix.Automatic) && !consent() {
-		return clierr.WithHint(errors.New("nothing was changed"), "to apply these changes, add --yes")
+		return cause.WithHint(errors.New("nothing was changed"), "to apply these changes, add --yes")
 	}
 
 	var remaining []error

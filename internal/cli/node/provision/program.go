@@ -9,7 +9,7 @@ import (
 	"os"
 	"strings"
 
-	"github.com/meshnode/meshnode/internal/cli/clierr"
+	"github.com/meshnode/meshnode/internal/base/cause"
 )
 
 // program is the binary to copy.
@@ -66,7 +66,7 @@ func (p *program) runsOn(machine, uname string) error {
 	case system != "linux" && system != "darwin":
 		return fmt.Errorf("%s runs %q, and meshnode needs Linux or macOS", machine, uname)
 	case system != p.os || arch != p.arch:
-		return clierr.WithHint(fmt.Errorf("%s is %s/%s, but %s was built for %s/%s", machine, system, arch, p.file.Name(), p.os, p.arch),
+		return cause.WithHint(fmt.Errorf("%s is %s/%s, but %s was built for %s/%s", machine, system, arch, p.file.Name(), p.os, p.arch),
 			fmt.Sprintf("build one in a clone with: CGO_ENABLED=0 GOOS=%s GOARCH=%s go build -ldflags='-s -w' "+
 				"-o meshnode-%[2]s ./cmd/meshnode; then add --binary meshnode-%[2]s", system, arch))
 	}

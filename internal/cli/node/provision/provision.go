@@ -12,8 +12,8 @@ import (
 	"strings"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/base/quantity"
-	"github.com/meshnode/meshnode/internal/cli/clierr"
 )
 
 // Options describe the machine and the node to start on it.
@@ -96,11 +96,11 @@ func (o *Options) result(status string, started bool) (Result, error) {
 	var st api.Status
 	if err := json.Unmarshal([]byte(status), &st); err != nil {
 		err = fmt.Errorf("the node on %s did not report its status: %w", o.Destination, err)
-		return Result{}, clierr.WithRemoteHint(err, "run this there: ~/"+InstallPath+" doctor")
+		return Result{}, cause.WithRemoteHint(err, "run this there: ~/"+InstallPath+" doctor")
 	}
 	if st.Mesh != o.Mesh {
 		err := fmt.Errorf("%s already runs a node of another mesh in %s", o.Destination, st.Dir)
-		return Result{}, clierr.WithHint(err, "stop that node, or start a second one with --remote-dir DIR")
+		return Result{}, cause.WithHint(err, "stop that node, or start a second one with --remote-dir DIR")
 	}
 	return Result{ID: st.ID.String(), Name: st.Name, Started: started}, nil
 }

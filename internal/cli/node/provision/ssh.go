@@ -9,9 +9,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/base/shellword"
 	"github.com/meshnode/meshnode/internal/base/stream"
-	"github.com/meshnode/meshnode/internal/cli/clierr"
 )
 
 const (
@@ -57,12 +57,12 @@ func (o *Options) ssh(ctx context.Context, step string, stdin io.Reader, live io
 	case ctx.Err() != nil:
 		return nil, context.Cause(ctx)
 	case !errors.As(err, &exit):
-		return nil, clierr.WithHint(fmt.Errorf("running ssh: %w", err), "install an SSH client, or create a token with: meshnode invite")
+		return nil, cause.WithHint(fmt.Errorf("running ssh: %w", err), "install an SSH client, or create a token with: meshnode invite")
 	case exit.ExitCode() == sshFailed:
-		return nil, clierr.WithHint(fmt.Errorf("ssh failed to reach %s", o.Destination),
+		return nil, cause.WithHint(fmt.Errorf("ssh failed to reach %s", o.Destination),
 			"check that this works: ssh "+shellword.Quote(o.Destination)+"; set a port or a key in ~/.ssh/config")
 	}
-	return nil, clierr.WithHint(fmt.Errorf("%s failed on %s: %w", step, o.Destination, err),
+	return nil, cause.WithHint(fmt.Errorf("%s failed on %s: %w", step, o.Destination, err),
 		"fix the problem reported above and repeat this command; if the machines share a home directory, give each node its own with --remote-dir")
 }
 

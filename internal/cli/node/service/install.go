@@ -7,6 +7,7 @@ import (
 	"os"
 	"time"
 
+	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/base/lifetime"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/node/config"
@@ -32,7 +33,7 @@ func (s *Service) Install(ctx context.Context, c Command, timeout time.Duration,
 		return err
 	}
 	if old != nil && old.System != s.System {
-		return clierr.WithHint(fmt.Errorf("this node is already installed as %s", old), "remove that first with: meshnode service uninstall")
+		return cause.WithHint(fmt.Errorf("this node is already installed as %s", old), "remove that first with: meshnode service uninstall")
 	}
 	if err := s.stopOwnNode(ctx); err != nil {
 		return err
@@ -71,7 +72,7 @@ func (s *Service) stopOwnNode(ctx context.Context) error {
 		_, err := daemon.Stop(ctx, home)
 		return err
 	case p != nil || answers(home):
-		return clierr.WithHint(fmt.Errorf("%w: %s", node.ErrInUse, s.dir), "stop it first, so that the service can start it: meshnode stop")
+		return cause.WithHint(fmt.Errorf("%w: %s", node.ErrInUse, s.dir), "stop it first, so that the service can start it: meshnode stop")
 	}
 	return nil
 }
@@ -85,13 +86,13 @@ func answers(home config.Home) bool {
 func (s *Service) awaitReady(ctx context.Context, timeout time.Duration) error {
 	for began := time.Now(); !answers(config.Home{Dir: s.dir}); {
 		if last := checkup.LoadLastError(s.dir); last != nil {
-			return clierr.WithHint(errors.New("the node failed to start: "+last.Text), last.Hint)
+			return cause.WithHint(errors.New("the node failed to start: "+last.Text), last.Hint)
 		}
 		if removed := node.RemovalOf(s.dir); removed != nil {
 			return clierr.WithStatus(removed, clierr.StatusRemoved)
 		}
 		if time.Since(began) >= timeout {
-			return clierr.WithHint(fmt.Errorf("the node was not ready within %v", timeout), "see its log with: "+s.LogCommand())
+			return cause.WithHint(fmt.Errorf("the node was not ready within %v", timeout), "see its log with: "+s.LogCommand())
 		}
 		if !lifetime.Sleep(ctx, readyPoll) {
 			return context.Cause(ctx)

@@ -20,8 +20,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/meshnode/meshnode/internal/base/shellword"
 	"github.com/meshnode/meshnode/internal/cli/node/daemon"
-	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/storage"
 )
 
@@ -185,11 +185,11 @@ func (s *Service) Status(ctx context.Context) (Status, error) {
 func (s *Service) LogCommand() string {
 	switch {
 	case s.Manager == daemon.Launchd:
-		return "tail " + render.ShellQuote(filepath.Join(s.dir, daemon.LogName))
+		return "tail " + shellword.Quote(filepath.Join(s.dir, daemon.LogName))
 	case s.System:
-		return "sudo journalctl -u " + render.ShellQuote(s.Name)
+		return "sudo journalctl -u " + shellword.Quote(s.Name)
 	}
-	return "journalctl --user -u " + render.ShellQuote(s.Name)
+	return "journalctl --user -u " + shellword.Quote(s.Name)
 }
 
 // control runs a command that changes the service, with sudo if that is needed.

@@ -8,8 +8,8 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/base/cgroup"
-	"github.com/meshnode/meshnode/internal/cli/clierr"
 )
 
 type systemd struct{}
@@ -39,7 +39,7 @@ WantedBy=%s
 func (systemd) definition(s *Service, c Command) ([]byte, error) {
 	if strings.ContainsAny(c.Program, `"'\`) || strings.ContainsFunc(c.Program, unicode.IsControl) {
 		err := fmt.Errorf("systemd cannot run a program with quotes, backslashes or control characters in its path: %q", c.Program)
-		return nil, clierr.WithHint(err, "move meshnode to a directory such as /usr/local/bin")
+		return nil, cause.WithHint(err, "move meshnode to a directory such as /usr/local/bin")
 	}
 	var run strings.Builder
 	run.WriteString("ExecStart=" + unitQuote(c.Program))
@@ -92,7 +92,7 @@ func (systemd) start(ctx context.Context, s *Service) error {
 		if !s.System {
 			hint = "a user service needs a login session, so log in directly instead of through su or sudo, or pass --system; " + hint
 		}
-		return clierr.WithHint(err, hint)
+		return cause.WithHint(err, hint)
 	}
 	if err := s.control(ctx, systemctl(s, "enable", s.Name)...); err != nil {
 		return err

@@ -20,6 +20,7 @@ import (
 	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/base/quantity"
 	"github.com/meshnode/meshnode/internal/base/shellword"
+	"github.com/meshnode/meshnode/internal/base/termtext"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/node/config"
 	"github.com/meshnode/meshnode/internal/cli/ui/notice"
@@ -40,7 +41,7 @@ func PrintError(w io.Writer, home config.Home, err error) {
 	}
 	text, hint := err.Error(), Hint(home, err)
 	var none *localapi.NotRunningError
-	var given *clierr.HintError
+	var given *cause.HintError
 	if errors.As(err, &none) { // drop its built-in hint, which lacks --dir
 		text = "no node is running in " + none.Dir
 	}
@@ -60,7 +61,7 @@ func errorText(err error, onScreen bool) string {
 	if !onScreen {
 		return text
 	}
-	return strings.TrimPrefix(render.Indent(render.Escape(text)), "  ")
+	return strings.TrimPrefix(render.Indent(termtext.Escape(text)), "  ")
 }
 
 // Hint returns advice for err, or "" if the error needs no hint.
@@ -73,7 +74,7 @@ func Hint(home config.Home, err error) string {
 
 // nodeHint returns advice for err that assumes a node which outlives the command.
 func nodeHint(home config.Home, err error) string {
-	var given *clierr.HintError
+	var given *cause.HintError
 	var wrong *clierr.UsageError
 	var none *localapi.NotRunningError
 	var silent *localapi.SilentError
@@ -154,9 +155,9 @@ func nodeHint(home config.Home, err error) string {
 func Listen(err error, flag, anyPort string) error {
 	switch {
 	case errors.Is(err, syscall.EADDRINUSE):
-		return clierr.WithHint(err, "choose another port with "+flag+", "+anyPort)
+		return cause.WithHint(err, "choose another port with "+flag+", "+anyPort)
 	case errors.Is(err, syscall.EACCES):
-		return clierr.WithHint(err, "choose a port above 1023 with "+flag)
+		return cause.WithHint(err, "choose a port above 1023 with "+flag)
 	}
 	return err
 }
@@ -186,7 +187,7 @@ func nodesWithRoom(home config.Home) string {
 	slices.SortStableFunc(peers, func(p, q api.Peer) int { return cmp.Compare(q.FreeDisk, p.FreeDisk) })
 	var names []string
 	for _, p := range peers[:min(len(peers), 3)] {
-		names = append(names, fmt.Sprintf("%s (%s)", render.Escape(p.Name), quantity.FormatBytes(p.FreeDisk)))
+		names = append(names, fmt.Sprintf("%s (%s)", termtext.Escape(p.Name), quantity.FormatBytes(p.FreeDisk)))
 	}
 	if len(names) == 0 {
 		return ""
@@ -213,14 +214,14 @@ func Drain(home config.Home, st api.DrainStatus, shown, err error) error {
 		return err
 	}
 	if errors.Is(err, api.ErrNowhere) {
-		return clierr.WithHint(shown, "start another node first; or stop this one anyway, "+
+		return cause.WithHint(shown, "start another node first; or stop this one anyway, "+
 			"which makes its data unavailable until it restarts: "+home.Command()+" drain --force")
 	}
 	if errors.Is(err, cause.ErrDrainInterrupted) {
-		return clierr.WithHint(shown, "see its state with: "+home.Command()+" status")
+		return cause.WithHint(shown, "see its state with: "+home.Command()+" status")
 	}
 	if st.Resumed {
-		return clierr.WithHint(shown, "the node is back in service; free space on the other nodes ("+home.Command()+" df) or add a node, "+
+		return cause.WithHint(shown, "the node is back in service; free space on the other nodes ("+home.Command()+" df) or add a node, "+
 			"then drain again; or leave anyway, with fewer copies: "+home.Command()+" drain --force")
 	}
 	remedy := "free space on the node that lacks it, or add a node"
@@ -230,7 +231,7 @@ func Drain(home config.Home, st api.DrainStatus, shown, err error) error {
 	case st.Stranded > 0 && st.Short == 0:
 		remedy = "start or add a storing node, update the nodes of an earlier release, or end the actors with ray.kill"
 	}
-	return clierr.WithHint(shown, remedy+", then drain again; "+
+	return cause.WithHint(shown, remedy+", then drain again; "+
 		"or return it to service with: "+home.Command()+" drain --cancel; or leave anyway with: "+home.Command()+" drain --force")
 }
 

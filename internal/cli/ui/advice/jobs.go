@@ -7,7 +7,9 @@ import (
 	"fmt"
 
 	"github.com/meshnode/meshnode/api"
-	"github.com/meshnode/meshnode/internal/cli/clierr"
+	"github.com/meshnode/meshnode/internal/base/cause"
+	"github.com/meshnode/meshnode/internal/base/quantity"
+	"github.com/meshnode/meshnode/internal/base/termtext"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/internal/server/localapi"
 	"github.com/meshnode/meshnode/internal/server/localapi/route"
@@ -18,9 +20,9 @@ import (
 func Submit(ctx context.Context, err error) error {
 	switch {
 	case ctx.Err() != nil:
-		return clierr.WithHint(err, "the job was not accepted yet; run the command again")
+		return cause.WithHint(err, "the job was not accepted yet; run the command again")
 	case errors.Is(err, api.ErrNoCapableNode):
-		return clierr.WithHint(err, NoCapableNode(protocol.LacksOf(err), err.Error()))
+		return cause.WithHint(err, NoCapableNode(protocol.LacksOf(err), err.Error()))
 	}
 	return err
 }
@@ -29,24 +31,24 @@ func Submit(ctx context.Context, err error) error {
 func JobError(st api.JobStatus) error {
 	what := "job " + st.Job.String()
 	if st.Name != "" {
-		what += " (" + render.Printable(st.Name) + ")"
+		what += " (" + termtext.Printable(st.Name) + ")"
 	}
 	switch st.State {
 	case protocol.StateFailed:
 		err := fmt.Errorf("%s failed\n%s", what, st.Error)
 		if withCause(st).Cause == protocol.CauseDependency {
-			return clierr.WithHint(err, "retry the dependency, and then this job with: meshnode job retry "+st.Job.String()+" --after NEW")
+			return cause.WithHint(err, "retry the dependency, and then this job with: meshnode job retry "+st.Job.String()+" --after NEW")
 		}
 		if st.RunUntil != nil && st.Finished != nil && !st.Finished.Before(*st.RunUntil) {
-			return clierr.WithHint(err, "submit it again with a longer --expire (default 24h)")
+			return cause.WithHint(err, "submit it again with a longer --expire (default 24h)")
 		}
-		return clierr.WithHint(err, "read every task's log with: meshnode job logs "+st.Job.String())
+		return cause.WithHint(err, "read every task's log with: meshnode job logs "+st.Job.String())
 	case protocol.StateCancelled:
 		err := fmt.Errorf("%s was cancelled", what)
 		if st.Kind().Traits().FiniteScripts() {
-			return clierr.WithHint(err, "run it again, from its checkpoint if it has one: meshnode job retry "+st.Job.String())
+			return cause.WithHint(err, "run it again, from its checkpoint if it has one: meshnode job retry "+st.Job.String())
 		}
-		return clierr.WithHint(err, "run it again to get a result")
+		return cause.WithHint(err, "run it again to get a result")
 	}
 	return nil
 }
@@ -57,7 +59,7 @@ func CommandsError(st api.JobStatus) error {
 		return nil
 	}
 	total := cmp.Or(st.Items, st.Parts)
-	return clierr.WithHint(fmt.Errorf("%d of %s failed", st.CommandsFailed, render.Count(total, render.FailureUnit(st))),
+	return cause.WithHint(fmt.Errorf("%d of %s failed", st.CommandsFailed, quantity.Count(total, render.FailureUnit(st))),
 		"see the failures with: meshnode job logs "+st.Job.String())
 }
 
@@ -75,5 +77,5 @@ func Disconnected(err error, job protocol.CID, flags, more string) error {
 	if more != "" {
 		hint += "\n" + more
 	}
-	return clierr.WithRemoteHint(err, hint)
+	return cause.WithRemoteHint(err, hint)
 }

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/meshnode/meshnode/api"
-	"github.com/meshnode/meshnode/internal/cli/clierr"
+	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/scheduler"
 )
@@ -23,7 +23,7 @@ func TestSubmitWithImage(t *testing.T) {
 	}
 	reasons := scheduler.Reasons(nodes, func(n *scheduler.Node) string { return n.Can(needs) })
 	err := Submit(t.Context(), protocol.WithLacks(fmt.Errorf("%w: %s", api.ErrNoCapableNode, reasons), scheduler.Lacks(nodes, m)...))
-	hinted, ok := errors.AsType[*clierr.HintError](err)
+	hinted, ok := errors.AsType[*cause.HintError](err)
 	if !ok || !errors.Is(err, api.ErrNoCapableNode) {
 		t.Fatalf("got %v", err)
 	}

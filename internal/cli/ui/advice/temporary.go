@@ -8,6 +8,7 @@ import (
 	"syscall"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/node/config"
 	"github.com/meshnode/meshnode/internal/core/net/mesh"
@@ -27,8 +28,8 @@ func NoNodeForJob(home config.Home, err error) error {
 	if home.Temporary != "" || !errors.As(err, &none) || mesh.RemovalOf(none.Dir) != nil {
 		return err
 	}
-	return clierr.WithHint(err, "start one with: "+home.Command()+" start; add --sandbox or --allow-exec for native commands\n"+
-		"a temporary node is used only without --dir and "+config.DirVariable+", and until the first start")
+	return cause.WithHint(err, "start one with: "+home.Command()+" start; add --sandbox or --allow-exec for native commands\n"+
+		"a temporary node is used only without --dir and "+localapi.DirVariable+", and until the first start")
 }
 
 // temporaryHint adapts the hint for err to a temporary node, which is gone with its jobs by the time the

@@ -57,7 +57,7 @@ func (j Job) Rows() render.Facts {
 	if room := MaxRows - len(head) - len(next); len(details) > room {
 		omitted := len(details) - (room - 1)
 		details = details[:room-1]
-		details.Add("more", render.Count(omitted, "line")+"; see: "+j.command("status")+" --verbose")
+		details.Add("more", quantity.Count(omitted, "line")+"; see: "+j.command("status")+" --verbose")
 	}
 	return slices.Concat(head, details, next)
 }

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/base/quantity"
+	"github.com/meshnode/meshnode/internal/base/termtext"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/internal/core/job/jobquery"
 	"github.com/meshnode/meshnode/internal/core/job/overview"
@@ -27,7 +29,7 @@ type writer struct {
 
 // line writes one line.
 func (t *writer) line(format string, args ...any) {
-	t.out.WriteString(render.Printable(fmt.Sprintf(format, args...)) + "\n")
+	t.out.WriteString(termtext.Printable(fmt.Sprintf(format, args...)) + "\n")
 }
 
 // paragraph writes one line after an empty one.
@@ -62,7 +64,7 @@ func (t *writer) now() {
 		state += ": " + text
 	}
 	if n := t.e.Job.CommandsFailed; n > 0 && t.e.Task == "" {
-		state += "; " + render.Count(n, render.FailureUnit(t.e.Job)) + " failed"
+		state += "; " + quantity.Count(n, render.FailureUnit(t.e.Job)) + " failed"
 	}
 	for _, r := range t.e.Runs {
 		if r.CommandsFailed > 0 && !r.Discarded {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/quantity"
+	"github.com/meshnode/meshnode/internal/base/termtext"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -32,7 +33,7 @@ func graphOf(p api.Plan) (boxes [][2]string, lines []edge) {
 			continue
 		}
 		name := "s" + strconv.Itoa(i)
-		text := fmt.Sprintf("%s\n%s, %s", s.Name, s.Kind, render.Count(s.Tasks, "task"))
+		text := fmt.Sprintf("%s\n%s, %s", s.Name, s.Kind, quantity.Count(s.Tasks, "task"))
 		var steps []string
 		for _, step := range s.Steps {
 			verb, _, _ := strings.Cut(step, " {") // the arguments would make the label too long
@@ -61,7 +62,7 @@ func graphOf(p api.Plan) (boxes [][2]string, lines []edge) {
 
 // label escapes each line of text, and joins the lines with newline.
 func label(text string, escaper *strings.Replacer, newline string) string {
-	escape := func(line string) string { return escaper.Replace(render.Printable(line)) }
+	escape := func(line string) string { return escaper.Replace(termtext.Printable(line)) }
 	return strings.Join(render.Map(strings.Split(text, "\n"), escape), newline)
 }
 

@@ -30,7 +30,7 @@ func (t *writer) job() {
 	if j.Commands {
 		t.line("job %s %s: %d of %d commands done%s", t.title(), render.JobPredicate(j), j.CommandsDone, j.Parts, render.WaitingCommands(j))
 	} else {
-		t.line("job %s %s: %d of %d tasks done, %s", t.title(), render.JobPredicate(j), j.Done, j.Total, render.Count(j.Executions-reused, "run"))
+		t.line("job %s %s: %d of %d tasks done, %s", t.title(), render.JobPredicate(j), j.Done, j.Total, quantity.Count(j.Executions-reused, "run"))
 	}
 	if len(t.e.Stages) > 0 {
 		rows := [][]string{{"STAGE", "TASKS", "DONE", "RUNS", "FAILED", "REUSED"}}
@@ -56,9 +56,9 @@ func (t *writer) job() {
 		t.paragraph("verification: %s", text)
 	} else if j.Rivals > 0 {
 		t.paragraph("%s not count, because another run of the same task was preferred; see: %s job runs %s",
-			render.CountAs(j.Rivals, "run does", "runs do"), t.self, j.Job)
+			quantity.CountAs(j.Rivals, "run does", "runs do"), t.self, j.Job)
 	} else if n := repeats(t.e.Stages, t.e.Workers); n > 0 {
-		t.paragraph("%s repeated a task whose result was lost with a node, or that was slow", render.Count(n, "run"))
+		t.paragraph("%s repeated a task whose result was lost with a node, or that was slow", quantity.Count(n, "run"))
 	}
 	for _, id := range j.Distrusted {
 		t.paragraph("%s was outvoted: other nodes agreed on a different result, so none of its results count and its tasks run elsewhere", t.names.Of(id))
@@ -81,7 +81,7 @@ func (t *writer) truncated() {
 		}
 	}
 	if 0 < len(done) && len(done) < t.e.Job.Done {
-		t.paragraph("offers, steals and losses are known only for the period of the last %s", render.Count(len(done), "task"))
+		t.paragraph("offers, steals and losses are known only for the period of the last %s", quantity.Count(len(done), "task"))
 	}
 }
 
@@ -98,10 +98,10 @@ func (t *writer) reused() {
 		}
 	}
 	if computed == 0 && reused > 0 {
-		t.paragraph("no program ran: %s reused results of earlier jobs", render.Count(reused, "task"))
+		t.paragraph("no program ran: %s reused results of earlier jobs", quantity.Count(reused, "task"))
 		return
 	}
-	t.paragraph("%s reused results of earlier jobs, and programs ran %s", render.Count(reused, "task"), times(computed))
+	t.paragraph("%s reused results of earlier jobs, and programs ran %s", quantity.Count(reused, "task"), times(computed))
 }
 
 // repeats returns the number of successful runs beyond one per task.
@@ -197,7 +197,7 @@ func (t *writer) anomalies() {
 			}
 		}
 		if len(tasks) > 0 {
-			counted = append(counted, []string{render.Count(len(tasks), "task"), kind.what})
+			counted = append(counted, []string{quantity.Count(len(tasks), "task"), kind.what})
 		}
 	}
 	if len(counted) > 0 {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/quantity"
+	"github.com/meshnode/meshnode/internal/base/termtext"
 	"github.com/meshnode/meshnode/internal/cli/ui/advice"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/protocol"
@@ -23,10 +24,10 @@ import (
 func Plan(w io.Writer, p api.Plan, known render.Names) error {
 	name := ""
 	if p.Name != "" {
-		name = " " + render.Printable(p.Name)
+		name = " " + termtext.Printable(p.Name)
 	}
 	fmt.Fprintf(w, "job%s: %s in %s, %s of input, %s, mode %s\n\n",
-		name, render.Count(p.Tasks, "task"), render.Count(len(p.Stages), "stage"), quantity.FormatBytes(p.Bytes), render.Copies(p.Copies), p.Mode)
+		name, quantity.Count(p.Tasks, "task"), quantity.Count(len(p.Stages), "stage"), quantity.FormatBytes(p.Bytes), render.Copies(p.Copies), p.Mode)
 	rows := [][]string{{"STAGE", "KIND", "TASKS", "READS", "STEPS", "GIVES"}}
 	for i := range p.Stages {
 		s := &p.Stages[i]
@@ -52,7 +53,7 @@ func Plan(w io.Writer, p api.Plan, known render.Names) error {
 		err = errors.Join(err, render.Table(w, rows))
 	}
 	if p.Unable != "" {
-		fmt.Fprintf(w, "\nno live node can run this job: %s\nhint: %s\n", render.Printable(known.Replace(p.Unable)), advice.NoCapableNode(p.Lacks, p.Unable))
+		fmt.Fprintf(w, "\nno live node can run this job: %s\nhint: %s\n", termtext.Printable(known.Replace(p.Unable)), advice.NoCapableNode(p.Lacks, p.Unable))
 	}
 	return err
 }
@@ -87,7 +88,7 @@ func stepsText(steps []string) string {
 			case []any:
 				out[i] += " " + key + "=" + listText(value)
 			case string:
-				if value != "" && (render.Printable(value) != value || strings.Contains(value, " ")) {
+				if value != "" && (termtext.Printable(value) != value || strings.Contains(value, " ")) {
 					value = strconv.Quote(value)
 				}
 				if value != "" {
@@ -141,7 +142,7 @@ func outputText(s *api.PlannedStage) string {
 	}
 	by := map[protocol.Partitioner]string{protocol.ByHash: "by key", protocol.ByTurns: "in turn",
 		protocol.ByRange: "by range", protocol.BySpread: "by range", protocol.ByIndex: "by index"}[s.By]
-	text := render.Count(s.Partitions, "partition") + " " + by
+	text := quantity.Count(s.Partitions, "partition") + " " + by
 	if s.Combine != "" {
 		text += ", combined by " + stepsText([]string{s.Combine})
 	}
@@ -157,7 +158,7 @@ func listText(values []any) string {
 			continue
 		}
 		encoded, _ := json.Marshal(value) // it was decoded from JSON
-		texts[i] = render.Printable(string(encoded))
+		texts[i] = termtext.Printable(string(encoded))
 	}
 	return "[" + strings.Join(texts, " ") + "]"
 }

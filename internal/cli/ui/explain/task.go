@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/base/quantity"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -61,7 +62,7 @@ func (t *writer) origin() (time.Time, string) {
 
 func (t *writer) dropped() {
 	if n := t.e.Dropped; n > 0 {
-		t.line("%s older and omitted", render.CountAs(n, "event is", "events are"))
+		t.line("%s older and omitted", quantity.CountAs(n, "event is", "events are"))
 	}
 }
 
@@ -137,7 +138,7 @@ func (t *writer) bid(who string, e api.StoryEvent) string {
 		when = who + " can start in " + render.Duration(e.Took)
 	}
 	if e.Room > 1 {
-		when += " and take up to " + render.Count(e.Room, "task")
+		when += " and take up to " + quantity.Count(e.Room, "task")
 	}
 	return when
 }

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"io"
 
-	"github.com/meshnode/meshnode/internal/cli/ui/render"
+	"github.com/meshnode/meshnode/internal/base/termtext"
 	"github.com/meshnode/meshnode/internal/core/job/overview"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -13,7 +13,7 @@ import (
 func PrintLeftOut(w io.Writer, left protocol.LeftOut) {
 	prefix := "meshnode: note: "
 	for _, line := range overview.ReportLeftOut(left) {
-		fmt.Fprintln(w, prefix+render.Printable(line))
+		fmt.Fprintln(w, prefix+termtext.Printable(line))
 		prefix = "  "
 	}
 }

@@ -13,10 +13,9 @@ import (
 
 	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/base/quantity"
-	"github.com/meshnode/meshnode/internal/cli/clierr"
+	"github.com/meshnode/meshnode/internal/base/termtext"
 	"github.com/meshnode/meshnode/internal/cli/frontend/pipeline"
 	"github.com/meshnode/meshnode/internal/cli/frontend/script"
-	"github.com/meshnode/meshnode/internal/cli/ui/render"
 )
 
 const (
@@ -38,7 +37,7 @@ func noticeText(notice pipeline.Notice) string {
 	case pipeline.Suggestion:
 		return "with the suggested flags: " + commandWith(os.Args, n.Flags)
 	case pipeline.Problem:
-		return "WARNING: " + render.Printable(string(n))
+		return "WARNING: " + termtext.Printable(string(n))
 	case pipeline.FileWarning:
 		return "warning: " + string(n)
 	case pipeline.UnknownNode:
@@ -50,9 +49,8 @@ func noticeText(notice pipeline.Notice) string {
 		}
 		return "warning: " + problem + "\nhint: " + hint
 	case pipeline.NodesWithoutPlaces:
-		named := render.Map(n.Names[:min(len(n.Names), maxNamedNodes)], render.Printable)
 		return fmt.Sprintf("warning: on nodes of an earlier release (%s), the job runs in a temporary directory, "+
-			"and its files do not appear at your absolute paths; update them", render.List(named, len(n.Names)))
+			"and its files do not appear at your absolute paths; update them", termtext.Printable(quantity.JoinUpTo(n.Names, ", ", maxNamedNodes)))
 	case pipeline.ServiceStays:
 		return fmt.Sprintf("warning: a service named %q is already running, and stays; --update would replace it", n.Name)
 	case pipeline.StickinessDropped:
@@ -68,7 +66,7 @@ func noticeText(notice pipeline.Notice) string {
 		}
 		return fmt.Sprintf("job %s has no ready replica, and ends when the new ones are ready", n.Job)
 	}
-	return render.Printable(fmt.Sprint(notice))
+	return termtext.Printable(fmt.Sprint(notice))
 }
 
 // ExplainUnsent adds the paths and a hint to a pipeline.UnsentError. It returns any other error unchanged.
@@ -78,7 +76,7 @@ func ExplainUnsent(err error) error {
 		return err
 	}
 	problem, hint := wordUnsent(unsent)
-	return clierr.WithHint(cause.Reword(err, problem), hint)
+	return cause.WithHint(cause.Reword(err, problem), hint)
 }
 
 func wordUnsent(err *pipeline.UnsentError) (problem, hint string) {
@@ -101,7 +99,7 @@ func DescribeUnsent(unsent []script.Unsent, lead string) (paths, hint string) {
 	if slices.ContainsFunc(unsent, hasNoFlag) {
 		hint = "only a project gets such paths, and this directory cannot be one; submit the script from a directory of its own"
 	}
-	return render.Printable(quantity.JoinUpTo(names, ", ", maxNamedPaths)), render.Printable(hint)
+	return termtext.Printable(quantity.JoinUpTo(names, ", ", maxNamedPaths)), termtext.Printable(hint)
 }
 
 func hasNoFlag(u script.Unsent) bool { return len(u.Flags) == 0 }

@@ -9,8 +9,8 @@ import (
 	"github.com/meshnode/meshnode/internal/base/location"
 	"github.com/meshnode/meshnode/internal/base/quantity"
 	"github.com/meshnode/meshnode/internal/base/shellword"
+	"github.com/meshnode/meshnode/internal/base/termtext"
 	"github.com/meshnode/meshnode/internal/cli/frontend/pipeline"
-	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/internal/core/job/overview"
 	"github.com/meshnode/meshnode/internal/core/task/secret"
 	"github.com/meshnode/meshnode/protocol"
@@ -18,10 +18,13 @@ import (
 
 // summaryText has one line for each part of a summary. The caches in the home matter only after a failure.
 func summaryText(s pipeline.Summary) string {
-	lines := render.Map(s.Notes, render.Printable)
+	var lines []string
+	for _, note := range s.Notes {
+		lines = append(lines, termtext.Printable(note))
+	}
 	left := slices.DeleteFunc(slices.Clone(s.LeftOut), func(o protocol.Omission) bool { return o.Kind == protocol.OmitHome })
 	if len(left) > 0 {
-		line := "left out: " + render.Printable(overview.ListLeftOut(left))
+		line := "left out: " + termtext.Printable(overview.ListLeftOut(left))
 		if overview.AllSendsMore(left) {
 			line += "; --project=all sends ignored files and variables"
 		}
@@ -41,7 +44,7 @@ func commandWith(args, flags []string) string {
 			flags = nil
 		}
 	}
-	return render.Printable(strings.Join(append(words, flags...), " "))
+	return termtext.Printable(strings.Join(append(words, flags...), " "))
 }
 
 // quoteArgument leaves a word such as --project=all as it is.
@@ -70,7 +73,7 @@ func redactArgument(word string) string {
 // PrintPreview prints a line for each file and variable of a dry run.
 func PrintPreview(w io.Writer, p pipeline.Preview) {
 	line := func(kind, name, detail string) {
-		fmt.Fprintf(w, "%-9s %s\n", kind, render.Printable(name+" ("+detail+")"))
+		fmt.Fprintf(w, "%-9s %s\n", kind, termtext.Printable(name+" ("+detail+")"))
 	}
 	for _, f := range p.Files {
 		if f.Link != "" {

@@ -17,6 +17,7 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/quantity"
+	"github.com/meshnode/meshnode/internal/base/termtext"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -98,9 +99,9 @@ func (d *Display) noteAway(reason, remedy string) {
 		return
 	}
 	d.away = reason
-	d.Note("meshnode: the job is pending: " + render.Printable(reason))
+	d.Note("meshnode: the job is pending: " + termtext.Printable(reason))
 	if remedy != "" {
-		d.Note("meshnode: " + render.Printable(remedy))
+		d.Note("meshnode: " + termtext.Printable(remedy))
 	}
 }
 
@@ -266,10 +267,10 @@ func (d *Display) Drain(st api.DrainStatus) {
 func drainWaitText(tasks, messages int) string {
 	var waits []string
 	if tasks > 0 {
-		waits = append(waits, render.Count(tasks, "task")+" to finish")
+		waits = append(waits, quantity.Count(tasks, "task")+" to finish")
 	}
 	if messages > 0 {
-		waits = append(waits, render.Count(messages, "message")+" to be acknowledged")
+		waits = append(waits, quantity.Count(messages, "message")+" to be acknowledged")
 	}
 	if len(waits) == 0 {
 		return ""

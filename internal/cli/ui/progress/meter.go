@@ -10,6 +10,7 @@ import (
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/quantity"
 	"github.com/meshnode/meshnode/internal/base/stream"
+	"github.com/meshnode/meshnode/internal/base/termtext"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -94,9 +95,9 @@ func jobText(st api.JobStatus, rate float64, eta time.Duration) string {
 	if eta > 0 && st.Waiting == "" {
 		parts = append(parts, "ETA "+max(eta.Round(time.Second), time.Second).String())
 	}
-	parts = append(parts, render.Count(workers(st), "worker"))
+	parts = append(parts, quantity.Count(workers(st), "worker"))
 	if st.Waiting != "" && st.Running == 0 && !st.State.Ended() {
-		parts = append(parts, "waiting: "+render.Printable(st.Waiting))
+		parts = append(parts, "waiting: "+termtext.Printable(st.Waiting))
 	}
 	return strings.Join(parts, ", ")
 }
@@ -135,7 +136,7 @@ func Summary(st api.JobStatus, took time.Duration) string {
 		took = st.Finished.Sub(*st.Started)
 	}
 	p := render.Summarize(st).Progress
-	text := fmt.Sprintf("%s on %s in %s", render.Count(p.Done, p.Unit), render.Count(workers(st), "node"), render.Duration(took))
+	text := fmt.Sprintf("%s on %s in %s", quantity.Count(p.Done, p.Unit), quantity.Count(workers(st), "node"), render.Duration(took))
 	if again := st.Executions - st.Done; again > 0 {
 		text += fmt.Sprintf(", %d run again", again)
 	}

@@ -41,10 +41,10 @@ func (p dataflow) state() string {
 	st := p.st
 	var notes []string
 	if st.CommandsFailed > 0 {
-		notes = append(notes, Count(st.CommandsFailed, FailureUnit(st))+" failed")
+		notes = append(notes, quantity.Count(st.CommandsFailed, FailureUnit(st))+" failed")
 	}
 	if nodes := len(SilentByNode(st)); nodes > 0 {
-		notes = append(notes, Count(nodes, "node")+" silent")
+		notes = append(notes, quantity.Count(nodes, "node")+" silent")
 	}
 	if len(notes) == 0 {
 		return StateWord(st)
@@ -87,10 +87,10 @@ func (p dataflow) workRow() []string {
 	st := p.st
 	if st.Items > 0 {
 		return []string{"items", fmt.Sprintf("%d of %d done, %d failed; %s running, %d queued",
-			st.ItemsDone, st.Items, st.CommandsFailed, Count(st.Running, "task"), st.Queued)}
+			st.ItemsDone, st.Items, st.CommandsFailed, quantity.Count(st.Running, "task"), st.Queued)}
 	}
 	return []string{"tasks", fmt.Sprintf("%d of %d done, %d running, %d queued; %s",
-		st.Done, st.Total, st.Running, st.Queued, Count(st.Executions, "run"))}
+		st.Done, st.Total, st.Running, st.Queued, quantity.Count(st.Executions, "run"))}
 }
 
 func inputRow(st api.JobStatus) []string {

@@ -5,9 +5,10 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
+
+	"github.com/meshnode/meshnode/internal/base/quantity"
 )
 
 // Duration formats a duration with about three significant digits.
@@ -29,10 +30,10 @@ func ago(d time.Duration) string {
 		name string
 	}{{day, "day"}, {time.Hour, "hour"}, {time.Minute, "minute"}} {
 		if d >= unit.of {
-			return Count(int(d/unit.of), unit.name) + " ago"
+			return quantity.Count(int(d/unit.of), unit.name) + " ago"
 		}
 	}
-	return Count(int(max(0, d)/time.Second), "second") + " ago"
+	return quantity.Count(int(max(0, d)/time.Second), "second") + " ago"
 }
 
 // Time formats t in local time, or returns "-" if it is unset.
@@ -43,22 +44,11 @@ func Time(t *time.Time) string {
 	return t.Local().Format(time.DateTime)
 }
 
-// Count formats a number with a noun, which it pluralizes with "s".
-func Count(n int, one string) string { return CountAs(n, one, one+"s") }
-
-// CountAs is like Count, for words whose plural is not formed with "s".
-func CountAs(n int, one, many string) string {
-	if n == 1 {
-		return "1 " + one
-	}
-	return strconv.Itoa(n) + " " + many
-}
-
 // Copies formats a number of copies.
-func Copies(n int) string { return CountAs(n, "copy", "copies") }
+func Copies(n int) string { return quantity.CountAs(n, "copy", "copies") }
 
 // Roots formats a number of stored roots.
-func Roots(n int) string { return CountAs(n, "file or result", "files and results") }
+func Roots(n int) string { return quantity.CountAs(n, "file or result", "files and results") }
 
 // Join is like strings.Join, for any type of string.
 func Join[T ~string](words []T, separator string) string {

@@ -16,12 +16,9 @@ func TestFormat(t *testing.T) {
 		Duration(1234567 * time.Nanosecond):             "1ms",
 		Duration(2345 * time.Millisecond):               "2.3s",
 		Duration(90*time.Second + 400*time.Millisecond): "1m30s",
-		Time(nil):            "-",
-		Count(1, "task"):     "1 task",
-		Count(0, "task"):     "0 tasks",
-		ShellQuote("/tmp/a"): "/tmp/a",
-		ShellQuote("it's"):   `'it'\''s'`,
-		ShellQuote(""):       "''",
+		Time(nil):                 "-",
+		quantity.Count(1, "task"): "1 task",
+		quantity.Count(0, "task"): "0 tasks",
 	} {
 		if got != want {
 			t.Errorf("got %q, want %q", got, want)

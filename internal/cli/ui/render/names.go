@@ -10,6 +10,7 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/cause"
+	"github.com/meshnode/meshnode/internal/base/termtext"
 )
 
 // ShortID returns a suffix of a peer ID that is long enough to identify it.
@@ -33,7 +34,7 @@ func (n Names) Of(id peer.ID) string {
 		return "-"
 	}
 	if name := n[id]; name != "" {
-		return Printable(name) + " (" + ShortID(id) + ")"
+		return termtext.Printable(name) + " (" + ShortID(id) + ")"
 	}
 	return ShortID(id)
 }

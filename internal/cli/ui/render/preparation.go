@@ -8,13 +8,14 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/quantity"
+	"github.com/meshnode/meshnode/internal/base/termtext"
 	"github.com/meshnode/meshnode/protocol"
 )
 
 // Preparation says what a node is fetching and unpacking, and how far it is.
 func Preparation(p protocol.Preparation, names Names) string {
 	text := fmt.Sprintf("%s on %s: %s of %s",
-		Printable(p.What), names.Short(p.Worker), quantity.FormatBytes(p.Done), quantity.FormatBytes(p.Total))
+		termtext.Printable(p.What), names.Short(p.Worker), quantity.FormatBytes(p.Done), quantity.FormatBytes(p.Total))
 	if p.Left > 0 {
 		text += ", " + Duration(max(p.Left.Round(time.Second), time.Second)) + " left"
 	}

@@ -19,9 +19,9 @@ func RankLayout(r protocol.Ranks) string {
 	if r.Nodes == 0 {
 		return ""
 	}
-	text := Count(r.Nodes, "node") + " on a private network"
+	text := quantity.Count(r.Nodes, "node") + " on a private network"
 	if r.HostNetwork {
-		text = Count(r.Nodes, "node") + " on the machines' network"
+		text = quantity.Count(r.Nodes, "node") + " on the machines' network"
 	}
 	if r.FirstOnly {
 		text += "; the script runs on the first"

@@ -4,6 +4,8 @@ import (
 	"fmt"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/base/quantity"
+	"github.com/meshnode/meshnode/internal/base/termtext"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -14,7 +16,7 @@ func repeatedFacts(st api.JobStatus, names Names) (rows Facts) {
 	switch {
 	case st.Rivals > 0:
 		rows.Add("repeated", fmt.Sprintf("%s not count, because another run of the same task was preferred; see: meshnode job runs %s",
-			CountAs(st.Rivals, "run does", "runs do"), st.Job))
+			quantity.CountAs(st.Rivals, "run does", "runs do"), st.Job))
 	case st.Ambiguous && hasReports:
 		rows.Add("repeated", "a task ran more than once; the output of one run counts")
 	case st.Ambiguous:
@@ -57,5 +59,5 @@ func jobLabel(job protocol.CID, name string) string {
 	if name == "" {
 		return job.String()
 	}
-	return fmt.Sprintf("%s (%s)", job, Printable(name))
+	return fmt.Sprintf("%s (%s)", job, termtext.Printable(name))
 }

@@ -4,6 +4,8 @@ import (
 	"fmt"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/base/quantity"
+	"github.com/meshnode/meshnode/internal/base/termtext"
 	"github.com/meshnode/meshnode/internal/core/job/jobquery"
 )
 
@@ -15,7 +17,7 @@ func (p schedule) summary() Summary {
 	s := script(p).summary()
 
 	// The total counts all future runs.
-	s.Fraction = Count(st.CommandsDone, "run")
+	s.Fraction = quantity.Count(st.CommandsDone, "run")
 	s.HasBar = false
 
 	s.ShortState = jobquery.Word(&st) // without the failed runs, which later ones supersede
@@ -29,7 +31,7 @@ func (p schedule) description(names Names) Description {
 	st := p.st
 	d := script(p).description(names)
 
-	d.Runs.Add("schedule", fmt.Sprintf("%s, until %s", Printable(st.Schedule.Cron), Time(st.Lapses)))
+	d.Runs.Add("schedule", fmt.Sprintf("%s, until %s", termtext.Printable(st.Schedule.Cron), Time(st.Lapses)))
 	d.Runs.Add("runs", fmt.Sprintf("%d ended, %d of them failed; %d skipped; list them with: meshnode job runs %s",
 		st.CommandsDone, st.CommandsFailed, st.Schedule.Skipped, st.Job))
 	if st.Schedule.LatestFailed {

@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/base/quantity"
+	"github.com/meshnode/meshnode/internal/base/termtext"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -68,7 +70,7 @@ func (p service) state() string {
 	if s.CrashLoop {
 		notes = append(notes, "crash loop")
 	} else if s.Restarts > 0 {
-		notes = append(notes, Count(s.Restarts, "restart"))
+		notes = append(notes, quantity.Count(s.Restarts, "restart"))
 	}
 	if s.Successor.Defined() {
 		notes = append(notes, "being replaced")
@@ -94,20 +96,20 @@ func (p service) replicaFacts(names Names) Facts {
 		rows.Add("replicas", text)
 	}
 	for _, r := range s.Replicas {
-		rows.Add("replica "+Printable(r.Task), Printable(string(r.State))+" on "+names.Short(r.Node))
+		rows.Add("replica "+termtext.Printable(r.Task), termtext.Printable(string(r.State))+" on "+names.Short(r.Node))
 	}
 	if slices.ContainsFunc(s.Replicas, func(r api.Replica) bool { return r.State == protocol.ReplicaStarting }) {
 		rows.Add("starting", "meshnode job logs shows why a replica has not passed its check")
 	}
 	if s.Check != "" {
-		rows.Add("check", "GET "+Printable(s.Check))
+		rows.Add("check", "GET "+termtext.Printable(s.Check))
 	}
 	if s.Sticky {
 		rows.Add("sticky", "each client stays with one replica")
 	}
 	rows.Add("restarts", fmt.Sprint(s.Restarts))
 	if exit := s.LastExit; exit != nil {
-		rows.Add("last exit", fmt.Sprintf("replica %s on %s: %s", Printable(exit.Task), names.Short(exit.Node), Printable(cmp.Or(exit.Reason, "unknown"))))
+		rows.Add("last exit", fmt.Sprintf("replica %s on %s: %s", termtext.Printable(exit.Task), names.Short(exit.Node), termtext.Printable(cmp.Or(exit.Reason, "unknown"))))
 	}
 	for _, job := range s.Replaces {
 		rows.Add("replaces", job.String())
@@ -126,5 +128,5 @@ func (p service) crashReport() string {
 	if !s.CrashLoop || s.LastExit == nil || s.LastExit.Tail == "" {
 		return ""
 	}
-	return fmt.Sprintf("the last lines of replica %s:\n%s", Printable(s.LastExit.Task), Escape(s.LastExit.Tail))
+	return fmt.Sprintf("the last lines of replica %s:\n%s", termtext.Printable(s.LastExit.Task), termtext.Escape(s.LastExit.Tail))
 }

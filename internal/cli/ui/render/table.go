@@ -7,6 +7,8 @@ import (
 	"io"
 	"strings"
 	"text/tabwriter"
+
+	"github.com/meshnode/meshnode/internal/base/termtext"
 )
 
 // JSON writes v as one indented document.
@@ -29,7 +31,7 @@ func Table(w io.Writer, rows [][]string) error {
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	for _, row := range rows {
 		for i, cell := range row {
-			row[i] = Printable(cell)
+			row[i] = termtext.Printable(cell)
 		}
 		fmt.Fprintln(t, strings.Join(row, "\t"))
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/quantity"
+	"github.com/meshnode/meshnode/internal/base/termtext"
 	"github.com/meshnode/meshnode/internal/core/job/overview"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -95,8 +96,8 @@ func Candidates(all []protocol.Candidate, names Names) (rows Facts) {
 		nodes[reason] = append(nodes[reason], names.Short(c.Node))
 	}
 	for _, r := range reasons {
-		label := "node " + Printable(cmp.Or(string(r.Obstacle), "free"))
-		why := Printable(names.Replace(cmp.Or(r.Reason, "it can run the job")))
+		label := "node " + termtext.Printable(cmp.Or(string(r.Obstacle), "free"))
+		why := termtext.Printable(names.Replace(cmp.Or(r.Reason, "it can run the job")))
 		rows.Add(label, quantity.JoinUpTo(nodes[r], ", ", maxSameReason)+": "+why)
 	}
 	return rows

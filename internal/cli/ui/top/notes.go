@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/base/quantity"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/internal/core/job/overview"
 	"github.com/meshnode/meshnode/protocol"
@@ -35,7 +36,7 @@ func (d describer) waitNotes(j api.JobStatus, s render.Summary) (notes []note) {
 	switch {
 	case reason == "" || !s.HeldUp || j.Cause == protocol.CauseStartTime:
 	case j.Place > 1: // it waits for the first in the queue, which has the reason
-		notes = append(notes, note{text: "waiting: behind " + render.Count(j.Place-1, "other job") + " in the queue"})
+		notes = append(notes, note{text: "waiting: behind " + quantity.Count(j.Place-1, "other job") + " in the queue"})
 	case overview.WaitsAsPlanned(j.Cause, j.Waiting):
 		notes = append(notes, note{text: strings.TrimPrefix(reason, "it ")})
 	default:
@@ -83,7 +84,7 @@ func (d describer) portNotes(j api.JobStatus) (notes []note) {
 	forwards := d.forwards[j.Job.String()]
 	for i, f := range forwards {
 		if i == maxPortsShown {
-			return append(notes, note{text: "and " + render.Count(len(forwards)-i, "more port")})
+			return append(notes, note{text: "and " + quantity.Count(len(forwards)-i, "more port")})
 		}
 		text := fmt.Sprint("port ", f.Port)
 		if f.Port == 0 {

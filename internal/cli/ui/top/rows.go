@@ -127,7 +127,7 @@ func (d describer) pool(p api.Pool) entry {
 	}
 	if e.failed {
 		reason := cmp.Or(p.Error, "run top on "+owner+" to see why")
-		e.notes = []note{{text: render.Count(int(p.Failed), "call") + " failed: " + reason, failed: true}}
+		e.notes = []note{{text: quantity.Count(int(p.Failed), "call") + " failed: " + reason, failed: true}}
 	}
 	return e
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/quantity"
+	"github.com/meshnode/meshnode/internal/base/termtext"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/internal/core/job/overview"
 )
@@ -165,13 +166,13 @@ func (m *model) View() tea.View {
 	}
 	switch {
 	case m.typing:
-		foot = "filter: " + render.Printable(m.filter) + "_   enter applies, esc clears"
+		foot = "filter: " + termtext.Printable(m.filter) + "_   enter applies, esc clears"
 	case m.late && m.shown != nil:
 		foot = "the node is not responding; last update at " + m.shown.At.Format(time.TimeOnly) + "   q quit"
 	case m.err != nil:
-		foot = "update failed: " + render.Printable(m.err.Error()) + "   q quit"
+		foot = "update failed: " + termtext.Printable(m.err.Error()) + "   q quit"
 	case m.filter != "":
-		foot = "filter: " + render.Printable(m.filter) + "; esc clears  " + foot
+		foot = "filter: " + termtext.Printable(m.filter) + "; esc clears  " + foot
 	}
 	v := tea.NewView(strings.Join(append(lines, fit(foot, m.width)), "\n"))
 	v.AltScreen = true
@@ -211,7 +212,7 @@ func (m *model) totals() string {
 	for _, st := range s.Jobs {
 		queued += overview.UnassignedTasks(st)
 	}
-	load := fmt.Sprintf("%s up, %d of %s busy, %d queued; ", render.Count(up, "node"), busy, render.Count(slots, "slot"), queued)
+	load := fmt.Sprintf("%s up, %d of %s busy, %d queued; ", quantity.Count(up, "node"), busy, quantity.Count(slots, "slot"), queued)
 	in, out := quantity.FormatBytes(int64(s.ReceivedRate)), quantity.FormatBytes(int64(s.SentRate))
 	if line := load + fmt.Sprintf("this node receives %s/s and sends %s/s", in, out); len(line) <= m.width {
 		return line

@@ -8,6 +8,7 @@ import (
 
 	"github.com/charmbracelet/x/ansi"
 
+	"github.com/meshnode/meshnode/internal/base/termtext"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
 )
 
@@ -182,12 +183,12 @@ func (t table) fitting(widths []int) (kept []int) {
 }
 
 func (t table) shorten(cell string) string {
-	return fit(render.Printable(cell), max(minCellWidth, t.width/cellShare))
+	return fit(termtext.Printable(cell), max(minCellWidth, t.width/cellShare))
 }
 
 // wrap returns the lines of a note.
 func (t table) wrap(n note) []string {
-	text := gap + render.Printable(n.text)
+	text := gap + termtext.Printable(n.text)
 	var lines []string
 	for len(lines) < maxNoteLines-1 && ansi.StringWidth(text) > t.width {
 		line := ansi.Truncate(text, t.width, "")
