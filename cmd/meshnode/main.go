@@ -21,10 +21,10 @@ import (
 
 	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/jobs/inrank"
-	"github.com/meshnode/meshnode/internal/cli/jobs/receive"
 	"github.com/meshnode/meshnode/internal/cli/node/daemon"
 	"github.com/meshnode/meshnode/internal/cli/ui/advice"
 	"github.com/meshnode/meshnode/internal/compat/sftp"
+	"github.com/meshnode/meshnode/internal/frontend/receive"
 	"github.com/meshnode/meshnode/node"
 )
 

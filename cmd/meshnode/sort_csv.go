@@ -9,9 +9,9 @@ import (
 
 	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/cli/args/input"
-	"github.com/meshnode/meshnode/internal/cli/frontend/csvcmd"
-	"github.com/meshnode/meshnode/internal/cli/frontend/flow"
 	"github.com/meshnode/meshnode/internal/core/task/csvfile"
+	"github.com/meshnode/meshnode/internal/frontend/csvcmd"
+	"github.com/meshnode/meshnode/internal/frontend/flow"
 	"github.com/meshnode/meshnode/internal/server/localapi"
 	"github.com/meshnode/meshnode/node"
 )

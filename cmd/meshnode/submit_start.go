@@ -3,7 +3,7 @@ package main
 import (
 	"github.com/spf13/pflag"
 
-	"github.com/meshnode/meshnode/internal/cli/frontend/pipeline"
+	"github.com/meshnode/meshnode/internal/frontend/pipeline"
 )
 
 // startFlags adds the flags of submit that say when a job starts.

@@ -12,9 +12,9 @@ import (
 	"github.com/meshnode/meshnode/internal/base/location"
 	"github.com/meshnode/meshnode/internal/cli/args/input"
 	"github.com/meshnode/meshnode/internal/cli/args/pathcheck"
-	"github.com/meshnode/meshnode/internal/cli/frontend/schema"
 	"github.com/meshnode/meshnode/internal/cli/remote"
 	"github.com/meshnode/meshnode/internal/cli/treeops"
+	"github.com/meshnode/meshnode/internal/frontend/schema"
 )
 
 // fetcher returns the command's fetcher of URLs. The command must be connected.

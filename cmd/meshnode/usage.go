@@ -13,8 +13,8 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/termtext"
-	"github.com/meshnode/meshnode/internal/cli/frontend/starttime"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
+	"github.com/meshnode/meshnode/internal/frontend/starttime"
 	"github.com/meshnode/meshnode/internal/server/localapi/route"
 )
 

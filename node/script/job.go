@@ -12,11 +12,11 @@ import (
 	"slices"
 
 	"github.com/meshnode/meshnode/api"
-	"github.com/meshnode/meshnode/internal/cli/jobs/effects"
-	"github.com/meshnode/meshnode/internal/cli/jobs/receive"
-	"github.com/meshnode/meshnode/internal/cli/jobs/sent"
 	"github.com/meshnode/meshnode/internal/core/data/dag"
 	"github.com/meshnode/meshnode/internal/core/task/shellcmd"
+	"github.com/meshnode/meshnode/internal/frontend/effects"
+	"github.com/meshnode/meshnode/internal/frontend/receive"
+	"github.com/meshnode/meshnode/internal/frontend/sent"
 	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/protocol"
 )

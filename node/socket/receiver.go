@@ -5,7 +5,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/meshnode/meshnode/internal/cli/jobs/receive"
+	"github.com/meshnode/meshnode/internal/frontend/receive"
 )
 
 // A Python program that uses the socket needs an executable to write the files that its tasks return. Where the

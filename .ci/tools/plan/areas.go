@@ -33,7 +33,7 @@ var areas = []area{
 	{commands: "doctor.go status.go", dir: cli, files: "node/diagnose node/hostfix", e2e: "e2e_alone* e2e_doctor* e2e_top*"},
 	{commands: "drain.go pause.go", e2e: "e2e_drain* e2e_pause*"},
 	{commands: "each*.go", dir: cli, files: "jobs/each", e2e: "e2e_each* each_*"},
-	{commands: "env.go", dir: "internal", files: "cli/frontend/envplan cli/jobs/launcher cli/jobs/pythonenv cli/node/envtree " +
+	{commands: "env.go", dir: "internal", files: "frontend/envplan frontend/launcher cli/jobs/pythonenv cli/node/envtree " +
 		"feature/environments/envsetup feature/environments/envspec feature/environments/relocate",
 		e2e: "e2e_env*", python: "test_python_env.py"},
 	{commands: "help.go service.go suggest.go testnet.go version.go", dir: cli, files: "demo node/service testmesh ui/help"},
@@ -48,7 +48,7 @@ var areas = []area{
 	{commands: "sql.go", python: "test_sql.py"},
 	{commands: "start*.go restart.go stop.go temporary.go", e2e: "e2e_detach* e2e_restart* e2e_stop* e2e_temporary* join_* settings_*"},
 	{commands: "streaming.go", files: "examples/streaming", e2e: "e2e_streaming*"},
-	{commands: "submit*.go", dir: "internal", files: "cli/jobs/batch cli/frontend/pipeline",
+	{commands: "submit*.go", dir: "internal", files: "cli/jobs/batch frontend/pipeline",
 		e2e: "e2e_sbatch* e2e_schedule* e2e_submit* e2e_workspace*"},
 	{commands: "ui.go", dir: "internal", files: "cli/ui/dashboard cli/ui/top server/webui", e2e: "e2e_top* e2e_ui*"},
 
@@ -85,7 +85,7 @@ var areas = []area{
 	{files: ".ci/released", python: "test_released.py", packages: program},
 	{files: "docs/reference/configuration.md", e2e: "settings_*"},
 	{files: "docs/reference/http-api.md", packages: "internal/server/localapi/route internal/server/nodeapi"},
-	{files: "docs/reference/jobfile.md docs/reference/tables.md", packages: "internal/cli/frontend/jobfile"},
+	{files: "docs/reference/jobfile.md docs/reference/tables.md", packages: "internal/frontend/jobfile"},
 	{files: "examples/thumbnails", e2e: "e2e_each_test.go"},
 	{files: "examples/wordcount/*.py examples/wordcount/*.wasm", e2e: "e2e_run*", packages: program + " internal/feature/wasm/wasi"},
 }

@@ -30,7 +30,7 @@ func TestChanged(t *testing.T) {
 		{".ci/site/search.js", "step site,step web", "e2e,python,test cmd"},
 		{"docs/manual/deleted.md", "test cmd/meshnode", "page"},
 		{"docs/recipes/pytest.md", "page pytest,step python,step shell", "e2e"},
-		{"docs/reference/jobfile.md", "test internal/cli/frontend/jobfile", "page"},
+		{"docs/reference/jobfile.md", "test internal/frontend/jobfile", "page"},
 		{"cmd/meshnode/sort.go", "lint cmd/meshnode,e2e cmd/meshnode/e2e_sort,step compat", "python,e2e cmd/meshnode/e2e_each,test node"},
 		{"cmd/meshnode/root.go", "e2e cmd/meshnode/e2e_each,python python/tests/test_ray", "test node"},
 		{"cmd/meshnode/e2e_sort_test.go", "e2e cmd/meshnode/e2e_sort", "test cmd,e2e cmd/meshnode/e2e_each"},

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/meshnode/meshnode/internal/cli/frontend/shelltext"
+	"github.com/meshnode/meshnode/internal/frontend/shelltext"
 )
 
 // Warnings returns likely mistakes in the command. The argument plainSh means that sh runs it.

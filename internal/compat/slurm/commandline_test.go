@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/meshnode/meshnode/internal/cli/frontend/jobenv"
-	"github.com/meshnode/meshnode/internal/cli/frontend/script"
+	"github.com/meshnode/meshnode/internal/frontend/jobenv"
+	"github.com/meshnode/meshnode/internal/frontend/script"
 )
 
 func TestPrecedence(t *testing.T) {

@@ -5,7 +5,7 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/meshnode/meshnode/internal/cli/frontend/script"
+	"github.com/meshnode/meshnode/internal/frontend/script"
 )
 
 // The options that name an image.

@@ -5,7 +5,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/meshnode/meshnode/internal/cli/frontend/script"
+	"github.com/meshnode/meshnode/internal/frontend/script"
 )
 
 func TestImageDirectives(t *testing.T) {

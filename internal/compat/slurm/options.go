@@ -9,8 +9,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/meshnode/meshnode/internal/cli/frontend/jobenv"
-	"github.com/meshnode/meshnode/internal/cli/frontend/script"
+	"github.com/meshnode/meshnode/internal/frontend/jobenv"
+	"github.com/meshnode/meshnode/internal/frontend/script"
 )
 
 // request is what the options of a script ask of each node.

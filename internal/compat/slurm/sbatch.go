@@ -18,9 +18,9 @@ import (
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/disk"
 	"github.com/meshnode/meshnode/internal/base/location"
-	"github.com/meshnode/meshnode/internal/cli/frontend/jobenv"
-	"github.com/meshnode/meshnode/internal/cli/frontend/script"
-	"github.com/meshnode/meshnode/internal/cli/frontend/shelltext"
+	"github.com/meshnode/meshnode/internal/frontend/jobenv"
+	"github.com/meshnode/meshnode/internal/frontend/script"
+	"github.com/meshnode/meshnode/internal/frontend/shelltext"
 	"github.com/meshnode/meshnode/protocol"
 )
 

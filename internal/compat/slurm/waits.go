@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/meshnode/meshnode/internal/cli/frontend/starttime"
+	"github.com/meshnode/meshnode/internal/frontend/starttime"
 	"github.com/meshnode/meshnode/protocol"
 )
 

@@ -22,7 +22,7 @@ const (
 )
 
 func TestInternalHasItsParts(t *testing.T) {
-	parts := []string{"core", "feature", "compat", "cli", "server", "base", "testkit"}
+	parts := []string{"core", "feature", "compat", "frontend", "cli", "server", "base", "testkit"}
 	for _, s := range sources(t) {
 		folders := strings.Split(s.dir(), "/")
 		if folders[0] == "internal" && !slices.Contains(parts, folders[1]) {
@@ -48,7 +48,7 @@ func TestLiteLinksWhatItLists(t *testing.T) {
 	slices.Sort(linked)
 	linked = slices.Compact(linked)
 
-	forbidden := regexp.MustCompile(`^\./internal/(feature|compat|cli|server)/|parquet|wazero|fuse|landlock`)
+	forbidden := regexp.MustCompile(`^\./internal/(feature|compat|frontend|cli|server)/|parquet|wazero|fuse|landlock`)
 	for _, name := range linked {
 		if forbidden.MatchString(name) {
 			t.Errorf("node/lite links %s", name)

@@ -28,7 +28,7 @@ var layers = [][]string{
 	{"internal/feature"},
 	{"internal/compat/ipfs"},
 	{"node"},
-	{"internal/server", "internal/cli/frontend", "internal/compat", "internal/compat/ipfs/gateway", "internal/feature/tree/taskmount"},
+	{"internal/server", "internal/frontend", "internal/compat", "internal/compat/ipfs/gateway", "internal/feature/tree/taskmount"},
 	{"internal/cli", "testnet", "node/dataset", "node/metrics", "node/pool", "node/script", "node/socket", "examples"},
 	{"cmd", "bench"},
 }

@@ -187,7 +187,7 @@ func (s source) reexported(pkg string) []string {
 func TestLightPackagesStayLight(t *testing.T) {
 	light := []string{
 		"api", "internal/base/lifetime", "internal/core/net/rpc", "internal/core/net/mesh/auth", "internal/core/data/lease",
-		"internal/core/pool/calls", "internal/feature/tree/treefs", "internal/cli/frontend/flow", "internal/cli/frontend/pipeline",
+		"internal/core/pool/calls", "internal/feature/tree/treefs", "internal/frontend/flow", "internal/frontend/pipeline",
 		"internal/cli/ui/render",
 	}
 	watchImports(t)

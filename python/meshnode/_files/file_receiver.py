@@ -1,7 +1,7 @@
 """Passes the changes that tasks made in their own directories (see file_return) to the meshnode program.
 
 That program applies them with the rights of this process, and with the rules that commands have too:
-see internal/cli/jobs/receive, which also defines the requests. It starts when the first file arrives.
+see internal/frontend/receive, which also defines the requests. It starts when the first file arrives.
 """
 
 from __future__ import annotations

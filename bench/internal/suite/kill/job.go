@@ -15,7 +15,7 @@ import (
 
 	"github.com/meshnode/meshnode/bench/internal/cluster"
 	"github.com/meshnode/meshnode/bench/internal/squares"
-	"github.com/meshnode/meshnode/internal/cli/frontend/flow"
+	"github.com/meshnode/meshnode/internal/frontend/flow"
 	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/protocol"
 )

@@ -15,8 +15,8 @@ import (
 	"time"
 
 	"github.com/meshnode/meshnode/bench/internal/inputs"
-	"github.com/meshnode/meshnode/internal/cli/frontend/flow"
 	"github.com/meshnode/meshnode/internal/core/task/sortkey"
+	"github.com/meshnode/meshnode/internal/frontend/flow"
 	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/protocol"
 )

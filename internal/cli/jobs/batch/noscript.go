@@ -8,7 +8,7 @@ import (
 
 	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/base/shellword"
-	"github.com/meshnode/meshnode/internal/cli/frontend/script"
+	"github.com/meshnode/meshnode/internal/frontend/script"
 )
 
 // explainNoScript adds a hint to script.ErrNoScript. It returns any other error unchanged.

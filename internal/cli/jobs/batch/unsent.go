@@ -6,8 +6,8 @@ import (
 	"io"
 	"strings"
 
-	"github.com/meshnode/meshnode/internal/cli/frontend/script"
-	"github.com/meshnode/meshnode/internal/cli/ui/notice"
+	"github.com/meshnode/meshnode/internal/frontend/notice"
+	"github.com/meshnode/meshnode/internal/frontend/script"
 )
 
 const (

@@ -5,12 +5,12 @@ import (
 	"io"
 	"strings"
 
-	"github.com/meshnode/meshnode/internal/cli/frontend/envplan"
-	"github.com/meshnode/meshnode/internal/cli/frontend/pipeline"
 	"github.com/meshnode/meshnode/internal/cli/jobs/pythonenv"
 	"github.com/meshnode/meshnode/internal/cli/node/config"
-	"github.com/meshnode/meshnode/internal/cli/ui/notice"
 	"github.com/meshnode/meshnode/internal/compat/parallel/plan"
+	"github.com/meshnode/meshnode/internal/frontend/envplan"
+	"github.com/meshnode/meshnode/internal/frontend/notice"
+	"github.com/meshnode/meshnode/internal/frontend/pipeline"
 )
 
 // prepareEnvironment stores the environment of --python-env, --extra-env or --project. The caller must apply the result to

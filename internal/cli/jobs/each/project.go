@@ -8,14 +8,14 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/shellword"
-	"github.com/meshnode/meshnode/internal/cli/frontend/envplan"
-	"github.com/meshnode/meshnode/internal/cli/frontend/jobenv"
-	"github.com/meshnode/meshnode/internal/cli/frontend/pipeline"
-	"github.com/meshnode/meshnode/internal/cli/frontend/project"
 	"github.com/meshnode/meshnode/internal/cli/jobs/submit"
-	"github.com/meshnode/meshnode/internal/cli/ui/notice"
 	"github.com/meshnode/meshnode/internal/compat/parallel/bundle"
 	"github.com/meshnode/meshnode/internal/compat/parallel/plan"
+	"github.com/meshnode/meshnode/internal/frontend/envplan"
+	"github.com/meshnode/meshnode/internal/frontend/jobenv"
+	"github.com/meshnode/meshnode/internal/frontend/notice"
+	"github.com/meshnode/meshnode/internal/frontend/pipeline"
+	"github.com/meshnode/meshnode/internal/frontend/project"
 )
 
 // confirmSize fails if --project=all would send more than the user agrees to.

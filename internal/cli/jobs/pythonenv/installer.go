@@ -12,7 +12,7 @@ import (
 	"strings"
 
 	"github.com/meshnode/meshnode/internal/base/disk"
-	"github.com/meshnode/meshnode/internal/cli/frontend/envplan"
+	"github.com/meshnode/meshnode/internal/frontend/envplan"
 )
 
 const uvLock = "uv.lock"

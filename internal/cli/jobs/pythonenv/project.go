@@ -15,8 +15,8 @@ import (
 
 	"github.com/meshnode/meshnode/internal/base/disk"
 	"github.com/meshnode/meshnode/internal/base/lifetime"
-	"github.com/meshnode/meshnode/internal/cli/frontend/envplan"
 	"github.com/meshnode/meshnode/internal/cli/jobs/pyrun"
+	"github.com/meshnode/meshnode/internal/frontend/envplan"
 )
 
 const (

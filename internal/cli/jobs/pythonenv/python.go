@@ -9,11 +9,11 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/meshnode/meshnode/internal/cli/frontend/envplan"
-	"github.com/meshnode/meshnode/internal/cli/jobs/launcher"
 	"github.com/meshnode/meshnode/internal/cli/jobs/pyrun"
 	"github.com/meshnode/meshnode/internal/cli/node/envtree"
 	"github.com/meshnode/meshnode/internal/feature/environments/envspec"
+	"github.com/meshnode/meshnode/internal/frontend/envplan"
+	"github.com/meshnode/meshnode/internal/frontend/launcher"
 	"github.com/meshnode/meshnode/protocol"
 )
 

@@ -4,8 +4,8 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/meshnode/meshnode/internal/cli/frontend/envplan"
 	"github.com/meshnode/meshnode/internal/cli/jobs/pyrun"
+	"github.com/meshnode/meshnode/internal/frontend/envplan"
 )
 
 // parts is what a source refers to. It has tools, an interpreter, both, or a project.

@@ -11,7 +11,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/meshnode/meshnode/internal/cli/frontend/envplan"
+	"github.com/meshnode/meshnode/internal/frontend/envplan"
 )
 
 // An environment that the user has made is sent as it is. In a task, "uv run", "poetry install" and their like

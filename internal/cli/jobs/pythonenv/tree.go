@@ -11,9 +11,9 @@ import (
 	"github.com/meshnode/meshnode/internal/base/quantity"
 	"github.com/meshnode/meshnode/internal/base/termtext"
 	"github.com/meshnode/meshnode/internal/cli/args/input"
-	"github.com/meshnode/meshnode/internal/cli/frontend/localset"
 	"github.com/meshnode/meshnode/internal/cli/node/envtree"
 	"github.com/meshnode/meshnode/internal/cli/ui/progress"
+	"github.com/meshnode/meshnode/internal/frontend/localset"
 	"github.com/meshnode/meshnode/protocol"
 )
 

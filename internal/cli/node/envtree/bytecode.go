@@ -11,7 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/meshnode/meshnode/internal/base/disk"
-	"github.com/meshnode/meshnode/internal/cli/frontend/localset"
+	"github.com/meshnode/meshnode/internal/frontend/localset"
 )
 
 // The bytecode that this machine has compiled spares a new node most of the time of its first import. Its header

@@ -8,8 +8,8 @@ import (
 	"strings"
 
 	"github.com/meshnode/meshnode/internal/base/disk"
-	"github.com/meshnode/meshnode/internal/cli/frontend/project"
 	"github.com/meshnode/meshnode/internal/core/task/secret"
+	"github.com/meshnode/meshnode/internal/frontend/project"
 )
 
 // Every member can read an environment that is sent. Its settings therefore follow the rule for a project's files.

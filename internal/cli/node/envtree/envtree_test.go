@@ -12,10 +12,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/meshnode/meshnode/internal/cli/frontend/localset"
 	"github.com/meshnode/meshnode/internal/core/data/dag/dagtest"
 	"github.com/meshnode/meshnode/internal/core/data/fileset"
 	"github.com/meshnode/meshnode/internal/feature/environments/envcache"
+	"github.com/meshnode/meshnode/internal/frontend/localset"
 	"github.com/meshnode/meshnode/internal/testkit/needs"
 	"github.com/meshnode/meshnode/protocol"
 )

@@ -18,9 +18,9 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/meshnode/meshnode/internal/base/disk"
-	"github.com/meshnode/meshnode/internal/cli/frontend/localset"
 	"github.com/meshnode/meshnode/internal/core/task/shellcmd"
 	"github.com/meshnode/meshnode/internal/feature/environments/relocate"
+	"github.com/meshnode/meshnode/internal/frontend/localset"
 )
 
 // partFiles keeps a set, with the directories above its files, below fileset.MaxEntries.

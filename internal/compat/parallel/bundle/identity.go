@@ -11,9 +11,9 @@ import (
 	"unicode/utf8"
 
 	"github.com/meshnode/meshnode/internal/base/filetree"
-	"github.com/meshnode/meshnode/internal/cli/frontend/localset"
 	"github.com/meshnode/meshnode/internal/core/data/fileset"
 	"github.com/meshnode/meshnode/internal/core/task/shellcmd"
+	"github.com/meshnode/meshnode/internal/frontend/localset"
 )
 
 // Job logs hold the identities of commands, so they must not depend on how the files travel. A base file in

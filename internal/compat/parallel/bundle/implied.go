@@ -4,8 +4,8 @@ import (
 	"path"
 	"strings"
 
-	"github.com/meshnode/meshnode/internal/cli/frontend/gitignore"
-	"github.com/meshnode/meshnode/internal/cli/frontend/project"
+	"github.com/meshnode/meshnode/internal/frontend/gitignore"
+	"github.com/meshnode/meshnode/internal/frontend/project"
 	"github.com/meshnode/meshnode/protocol"
 )
 

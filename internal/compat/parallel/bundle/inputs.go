@@ -3,7 +3,7 @@ package bundle
 import (
 	"strings"
 
-	"github.com/meshnode/meshnode/internal/cli/frontend/dirrecord"
+	"github.com/meshnode/meshnode/internal/frontend/dirrecord"
 )
 
 // Inputs returns the record of the working directory, and the local files that have been packed so far. It leaves out

@@ -5,8 +5,8 @@ import (
 	"path"
 	"path/filepath"
 
-	"github.com/meshnode/meshnode/internal/cli/frontend/gitignore"
-	"github.com/meshnode/meshnode/internal/cli/frontend/project"
+	"github.com/meshnode/meshnode/internal/frontend/gitignore"
+	"github.com/meshnode/meshnode/internal/frontend/project"
 )
 
 // A link that leads into the project is never replaced by a copy of what the project leaves out. Where the

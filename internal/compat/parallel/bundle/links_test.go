@@ -8,9 +8,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/meshnode/meshnode/internal/cli/frontend/project"
 	"github.com/meshnode/meshnode/internal/core/data/bundlefile"
 	"github.com/meshnode/meshnode/internal/core/task/shellcmd"
+	"github.com/meshnode/meshnode/internal/frontend/project"
 )
 
 // packProject packs one command of a project. It returns the command's own files, the warnings, and the note

@@ -8,8 +8,8 @@ import (
 	"unicode/utf8"
 
 	"github.com/meshnode/meshnode/internal/base/location"
-	"github.com/meshnode/meshnode/internal/cli/frontend/project"
 	"github.com/meshnode/meshnode/internal/core/task/shellcmd"
+	"github.com/meshnode/meshnode/internal/frontend/project"
 )
 
 // With Rules.SamePaths, the working directory and each path outside it become places of the command. A project's

@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 	"slices"
 
-	"github.com/meshnode/meshnode/internal/cli/frontend/project"
+	"github.com/meshnode/meshnode/internal/frontend/project"
 )
 
 // privateKind is a kind of entry that a directory often holds and that its owner rarely means to send. Its

@@ -8,7 +8,7 @@ import (
 	"syscall"
 
 	"github.com/meshnode/meshnode/internal/base/filetree"
-	"github.com/meshnode/meshnode/internal/cli/frontend/project"
+	"github.com/meshnode/meshnode/internal/frontend/project"
 )
 
 // What the commands themselves change in a project must not make them run again. So an input that is still as a

@@ -10,8 +10,8 @@ import (
 	"strings"
 
 	"github.com/meshnode/meshnode/internal/base/filetree"
-	"github.com/meshnode/meshnode/internal/cli/frontend/project"
 	"github.com/meshnode/meshnode/internal/core/task/shellcmd"
+	"github.com/meshnode/meshnode/internal/frontend/project"
 )
 
 // returned is one of the paths or patterns that a command returns.

@@ -6,8 +6,8 @@ import (
 	"path"
 	"slices"
 
-	"github.com/meshnode/meshnode/internal/cli/frontend/jobenv"
 	"github.com/meshnode/meshnode/internal/compat/parallel"
+	"github.com/meshnode/meshnode/internal/frontend/jobenv"
 )
 
 // environ returns the commands' shell ("" for sh) and environment. The argument code is the shell

@@ -1,0 +1,230 @@
+package receive
+
+import (
+	"hash"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"syscall"
+	"time"
+
+	"github.com/meshnode/meshnode/internal/base/disk"
+	"github.com/meshnode/meshnode/internal/base/filetree"
+	"github.com/meshnode/meshnode/internal/core/task/shellcmd"
+	"github.com/meshnode/meshnode/internal/frontend/dirrecord"
+)
+
+// pendingFile is a temporary file that Close renames into place.
+type pendingFile struct {
+	r        *Receiver
+	file     *os.File    // nil for a link
+	sum      hash.Hash32 // of its content
+	returned shellcmd.File
+	temp, to string
+	modified time.Time // zero leaves the time of the last write
+	task     comparison
+	// throughLink means that the task named a link to the file, and may have meant only that link.
+	throughLink bool
+	// lastBackup, if set, names a backup that the next one makes needless, or gets the name of the next one.
+	lastBackup *string
+	// redirect, if set, chooses the path once the content is complete. It returns "" if the file is not needed.
+	redirect func() (string, error)
+	// isSame means that makeWay has found the existing version to have the same content.
+	isSame bool
+}
+
+func (p *pendingFile) Write(b []byte) (int, error) {
+	p.sum.Write(b)
+	return p.file.Write(b)
+}
+
+// Abort removes the incomplete file.
+func (p *pendingFile) Abort() {
+	_ = p.file.Close()
+	_ = os.Remove(p.temp) // if this fails, the next transfer of the file removes it
+}
+
+func (p *pendingFile) Close() error {
+	if err := p.seal(); err != nil {
+		p.Abort()
+		return err
+	}
+	return p.r.postpone(p.to, p.commit())
+}
+
+// seal completes the temporary file.
+func (p *pendingFile) seal() error {
+	if err := p.file.Close(); err != nil || p.modified.IsZero() {
+		return err
+	}
+	return os.Chtimes(p.temp, time.Time{}, p.modified)
+}
+
+// commit moves the temporary file into place, unless the existing version must stay.
+func (p *pendingFile) commit() error {
+	defer os.Remove(p.temp) // the mesh still has the data
+	if p.redirect != nil {
+		to, err := p.redirect()
+		if err != nil || to == "" {
+			return err
+		}
+		p.to = to
+	}
+	old, err := p.r.lstat(p.to)
+	if err == nil {
+		if replace, err := p.makeWay(old); err != nil || !replace {
+			return err
+		}
+	}
+	info, err := os.Lstat(p.temp)
+	if err == nil {
+		err = p.r.target().install(p.temp, p.to)
+	}
+	if err != nil {
+		return err
+	}
+	// The rename has set the change time. Anything else that differs is another program's change.
+	if renamed, err := p.r.lstat(p.to); err == nil && filetree.StampOf(info).Resembles(filetree.StampOf(renamed)) {
+		info = renamed
+	}
+	p.r.record(p.to, info)
+	p.r.noteAction(p.to, p.action(old, info))
+	p.r.noteArrival(p.to, p.task, dirrecord.Version{Link: p.returned.Link, Stamp: filetree.StampOf(info), Sum: p.sum.Sum32()})
+	return nil
+}
+
+// action says what it means that a path has got a new version. The old one may be nil.
+func (p *pendingFile) action(old, now fs.FileInfo) Action {
+	switch {
+	case old == nil:
+		return Written
+	case p.isSame && old.Mode()&0o100 == now.Mode()&0o100: // the other permissions depend on the umask
+		return Unchanged
+	}
+	return Replaced
+}
+
+// isVersion reports whether a file is still the recorded version, which may be nil.
+func isVersion(recorded, now fs.FileInfo) bool {
+	return recorded != nil && filetree.StampOf(recorded) == filetree.StampOf(now)
+}
+
+// makeWay reports whether the existing version is replaced, and first saves whichever must not be dropped.
+func (p *pendingFile) makeWay(old fs.FileInfo) (replace bool, err error) {
+	r := p.r
+	if old.IsDir() {
+		if p.task.knows(old) == unknown && r.Existing != Replace {
+			return false, syscall.EISDIR
+		}
+		return true, r.displace(p.to, &r.replaced)
+	}
+
+	v := p.compare(old)
+	p.isSame = v.same
+	switch decide(v) {
+	case overwrite:
+		return true, nil
+	case backUpFirst:
+		return true, p.backUp(v)
+	case keepLocal:
+		r.noteAction(p.to, Unchanged)
+		if v.local == localEdited {
+			r.edited.add(p.to, "")
+		}
+	case setAside:
+		if r.Existing == Refuse {
+			r.refused.add(p.to, "")
+		}
+		return false, r.backUpIn(filepath.Join(r.backupDir(), asideDir), p.temp, p.to, &r.conflicts, nil)
+	case refuse:
+		r.refused.add(p.to, "")
+	}
+	return false, nil
+}
+
+// compare describes the existing file or link and the returned one. It reads them only if that can matter.
+func (p *pendingFile) compare(old fs.FileInfo) versions {
+	r := p.r
+	last := r.written[filepath.Clean(p.to)]
+	v := versions{local: p.stateOf(old, last), existing: r.Existing, project: r.Project || p.returned.Placed}
+
+	if v.local == localSent {
+		// The task may have moved a file to where it is lost, or its link may have come back as a copy.
+		changesKind := (p.file == nil) != isLink(old)
+		v.inDoubt = changesKind || r.isBehindLink(p.to)
+	} else if r.Existing == Replace {
+		v.inDoubt = last != nil || r.hasOtherSpelling(p.to)
+	}
+	if p.throughLink {
+		v.inDoubt = true
+	}
+	if decide(v) == overwrite && r.Existing != Replace { // after --force, the user learns which files have differed
+		return v
+	}
+
+	v.same = disk.SameContent(p.temp, r.current(p.to))
+	v.inPlace = isWorkingDir(r.Dir)
+	if v.local == localEdited || v.local == localReturned {
+		v.unchanged = p.task.isUnchanged(p.temp)
+	}
+	return v
+}
+
+// stateOf classifies the existing version. Last is the one that the Receiver has written, or nil.
+func (p *pendingFile) stateOf(old, last fs.FileInfo) localState {
+	switch known := p.task.knows(old); {
+	case known == own:
+		return localOwn
+	case known == input:
+		return localSent
+	case known == similar:
+		return localEqual
+	case isVersion(last, old):
+		return localReturned
+	case p.task.isEdited():
+		return localEdited
+	}
+	return localUnsent
+}
+
+// backUp keeps the existing version, and counts it under the reason that the user is given.
+func (p *pendingFile) backUp(v versions) error {
+	r := p.r
+	backups := r.backupDir()
+	if p.isRoutine(v) {
+		backups += replacedSuffix
+	}
+
+	_, isCommand := p.task.(*byContent) // Python has no --file
+	wasLacking := v.local == localUnsent && p.returned.Was == nil
+	switch {
+	case v.local == localReturned:
+		return r.backUpIn(backups, p.to, p.to, &r.repeated, p.lastBackup)
+	case wasLacking && v.inPlace && isCommand:
+		return r.backUpIn(backups, p.to, p.to, &r.unsent, nil)
+	case v.local.isChange() && isCommand:
+		return r.backUpIn(backups, p.to, p.to, &r.overruled, nil)
+	}
+	return r.backUpIn(backups, p.to, p.to, &r.replaced, nil)
+}
+
+// isRoutine reports whether every run of a project would make such a backup, which is therefore pruned in time.
+// A version that was neither sent nor returned has no other copy, so it never is. Neither is one that was sent in vain.
+func (p *pendingFile) isRoutine(v versions) bool {
+	command, isCommand := p.task.(*byContent)
+	switch {
+	case !v.project, v.inDoubt, v.local == localEdited, v.local == localUnsent:
+		return false
+	case v.local == localEqual && isCommand:
+		return !command.wasSentInVain()
+	case v.local == localSent, v.local == localEqual:
+		return true
+	}
+	return isCommand && p.r.isOfProject(p.returned, command.Inputs)
+}
+
+func isWorkingDir(dir string) bool {
+	here, _ := os.Stat(".") // SameFile accepts nil
+	there, _ := os.Stat(filepath.Clean(dir))
+	return os.SameFile(here, there)
+}
