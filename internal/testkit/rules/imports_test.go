@@ -29,7 +29,8 @@ var layers = [][]string{
 	{"internal/compat/ipfs"},
 	{"node"},
 	{"internal/server", "internal/frontend", "internal/compat", "internal/compat/ipfs/gateway", "internal/feature/tree/taskmount"},
-	{"internal/cli", "testnet", "node/dataset", "node/metrics", "node/pool", "node/script", "node/socket", "examples"},
+	{"testnet", "node/dataset", "node/metrics", "node/pool", "node/script", "node/socket", "examples"},
+	{"internal/cli"}, // a leaf: only programs may import it
 	{"cmd", "bench"},
 }
 
