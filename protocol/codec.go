@@ -10,8 +10,6 @@ import (
 	"strings"
 
 	"github.com/fxamacker/cbor/v2"
-
-	"github.com/meshnode/meshnode/protocol/internal/items"
 )
 
 // ErrTooLarge is returned for a message that exceeds its size limit.
@@ -127,7 +125,7 @@ func messageOptions() cbor.DecOptions {
 // The caller must check the bounds of v's fields.
 func DecodeMessageInto(b []byte, v any) error {
 	// The decoder allocates a whole list before any element can be validated, so count first.
-	if n := items.Count(b, MaxItems); n > MaxItems {
+	if n := countItems(b, MaxItems); n > MaxItems {
 		return fmt.Errorf("decoding a %T: %w: more than %d items", v, ErrBounds, MaxItems)
 	}
 	if err := messageDecoding.Unmarshal(b, v); err != nil {

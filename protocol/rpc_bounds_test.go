@@ -10,8 +10,6 @@ import (
 	"testing"
 
 	"github.com/libp2p/go-libp2p/core/peer"
-
-	"github.com/meshnode/meshnode/protocol/internal/items"
 )
 
 // read reports whether a response is accepted.
@@ -107,7 +105,7 @@ func TestFullAnswersFit(t *testing.T) {
 		sampleOf(ExplainCall, Explain{}, ExplainAnswer{Story: history}),
 	} {
 		if got, err := s.toAnswer(s.answer); err != nil || !reflect.DeepEqual(got, s.a) {
-			t.Errorf("%s: %d bytes of %d items do not arrive: %v", s.name, len(s.answer), items.Count(s.answer, MaxItems), err)
+			t.Errorf("%s: %d bytes of %d items do not arrive: %v", s.name, len(s.answer), countItems(s.answer, MaxItems), err)
 		}
 	}
 }
@@ -134,7 +132,7 @@ func TestManyItemsAreRefusedUnread(t *testing.T) {
 		t.Errorf("refusing it took %v allocations", refused)
 	}
 	for _, b := range [][]byte{{0x9f}, {0x58}, {0x5b, 255, 255, 255, 255, 255, 255, 255, 255}, {0x45, 1}, {0xff}} {
-		if n := items.Count(b, MaxItems); n != 1 {
+		if n := countItems(b, MaxItems); n != 1 {
 			t.Errorf("%x has %d items", b, n)
 		}
 	}
@@ -184,7 +182,7 @@ func TestCountItems(t *testing.T) {
 		5: map[string]int{"a": 1 << 40, "b": 2},
 		8: []any{[]byte("bytes"), link("a"), 1.5, []any{nil, true}},
 	} {
-		if got := items.Count(Encode(v), MaxItems); got != want {
+		if got := countItems(Encode(v), MaxItems); got != want {
 			t.Errorf("%v has %d items, want %d", v, got, want)
 		}
 	}

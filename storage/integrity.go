@@ -11,17 +11,16 @@ import (
 
 	"github.com/meshnode/meshnode/internal/core/data/dag"
 	"github.com/meshnode/meshnode/protocol"
-	"github.com/meshnode/meshnode/storage/internal/integrity"
 )
 
 // MaxLost bounds the result of [Integrity.Lost]. A further loss still makes its DAGs incomplete.
-const MaxLost = integrity.MaxLost
+const MaxLost = 1 << 16
 
 // Integrity verifies the blocks of a store, deletes the damaged ones, and remembers what was lost. It is
 // safe for concurrent use.
 type Integrity struct {
 	store *Store
-	lost  *integrity.Lost
+	lost  *lostSet
 }
 
 // Integrity returns the store's checks.
@@ -41,7 +40,7 @@ func openIntegrity(s *Store) (*Integrity, error) {
 			_ = s.meta.Delete(key, pebble.Sync)
 		}
 	}
-	return &Integrity{store: s, lost: integrity.NewLost(saved, save)}, err
+	return &Integrity{store: s, lost: newLostSet(saved, save)}, err
 }
 
 // Lost returns the blocks that the store had, and that a read or a scrub found damaged or missing. It

@@ -8,7 +8,6 @@ import (
 	"syscall"
 
 	"github.com/meshnode/meshnode/protocol"
-	"github.com/meshnode/meshnode/storage/internal/integrity"
 )
 
 // DefaultScrubRate is the default scrub rate in bytes per second. It barely loads a slow disk, and
@@ -44,7 +43,7 @@ func (s *Store) Scrub(ctx context.Context, o ScrubOptions, report func(damaged p
 	defer release()
 	s.readCache.Clear() // read from the disk, not from the caches
 	s.raw.writeCache.Clear()
-	r := scrubber{store: s, report: report, progress: o.Progress, limiter: integrity.NewLimiter(cmp.Or(o.BytesPerSecond, DefaultScrubRate))}
+	r := scrubber{store: s, report: report, progress: o.Progress, limiter: newScrubLimiter(cmp.Or(o.BytesPerSecond, DefaultScrubRate))}
 	err = s.raw.eachSmallBlock(ctx, func(c protocol.CID) error { return r.check(ctx, c) })
 	if err == nil {
 		err = s.raw.eachLargeBlock(ctx, func(c protocol.CID) error { return r.check(ctx, c) }, func(string) { r.done.Others++ })
@@ -63,7 +62,7 @@ type scrubber struct {
 	store    *Store
 	report   func(protocol.CID)
 	progress func(int64)
-	limiter  integrity.Limiter
+	limiter  scrubLimiter
 	done     Scrubbed
 }
 
@@ -85,7 +84,7 @@ func (r *scrubber) check(ctx context.Context, c protocol.CID) error {
 	if r.progress != nil {
 		r.progress(r.done.Bytes)
 	}
-	return r.limiter.Wait(ctx, len(data))
+	return r.limiter.wait(ctx, len(data))
 }
 
 func (r *scrubber) damaged(ctx context.Context, c protocol.CID) error {

@@ -16,7 +16,6 @@ import (
 	"github.com/meshnode/meshnode/internal/core/data/dag"
 	"github.com/meshnode/meshnode/internal/core/data/extent"
 	"github.com/meshnode/meshnode/storage/internal/account"
-	"github.com/meshnode/meshnode/storage/internal/integrity"
 	"github.com/meshnode/meshnode/storage/internal/joined"
 	"github.com/meshnode/meshnode/storage/internal/recent"
 )
@@ -63,7 +62,7 @@ type Store struct {
 	counts    blockCounts
 	named     atomic.Bool // see Named
 	readCache recent.Reads
-	verified  *integrity.Verified
+	verified  *verifiedSet
 
 	refs           references
 	scratchMemory  atomic.Int64 // the bytes of scratch files that are in memory
@@ -103,7 +102,7 @@ func OpenConfig(cfg Config) (*Store, error) {
 
 // openOn is like OpenConfig with a custom file system for the database.
 func openOn(disk vfs.FS, cfg Config) (*Store, error) {
-	s := &Store{dir: cfg.Dir, raw: rawBlocks{dir: cfg.Dir}, synced: syncMarker{cfg.Dir}, disk: disk, usage: newUsage(), verified: integrity.NewVerified()}
+	s := &Store{dir: cfg.Dir, raw: rawBlocks{dir: cfg.Dir}, synced: syncMarker{cfg.Dir}, disk: disk, usage: newUsage(), verified: newVerifiedSet()}
 	s.raw.large = s.verified.Has
 	s.account.DiskFree = s.freeForBlocks
 	s.SetQuota(cfg.Quota)

@@ -194,5 +194,5 @@ func (e *Engine) SyncLedger(ctx context.Context, id protocol.CID) {
 
 // SampleClocks asks members for the time, and returns how the known clocks differ from this one.
 func (e *Engine) SampleClocks(ctx context.Context, ids []peer.ID) []time.Duration {
-	return e.loop.clocks.Sample(ctx, ids)
+	return e.loop.clocks.sample(ctx, ids)
 }

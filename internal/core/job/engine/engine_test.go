@@ -14,7 +14,6 @@ import (
 	"github.com/meshnode/meshnode/internal/core/job/executor"
 	"github.com/meshnode/meshnode/internal/core/job/jobtest"
 	"github.com/meshnode/meshnode/internal/core/job/ledger"
-	"github.com/meshnode/meshnode/internal/core/job/reply"
 	"github.com/meshnode/meshnode/internal/core/net/cluster/clustertest"
 	"github.com/meshnode/meshnode/internal/core/net/rpc"
 	"github.com/meshnode/meshnode/protocol"
@@ -43,7 +42,7 @@ func TestRepeatedAnnouncementsGetReceiptsOnce(t *testing.T) {
 		job := n.finalJob(t)
 		var facts, receipts [3]int
 		n.inLoop(t, func(now time.Time, l *loop) {
-			for i, after := range []time.Duration{0, reply.Every - 1, reply.Every} {
+			for i, after := range []time.Duration{0, replyEvery - 1, replyEvery} {
 				for range 100 { // from the node itself, so that the replies land in its inbox
 					l.dispatcher.onAnnounce(now.Add(after), n.id, &protocol.Announce{Job: job, Want: true})
 				}

@@ -6,7 +6,6 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
-	"github.com/meshnode/meshnode/internal/core/job/heartbeat"
 	"github.com/meshnode/meshnode/internal/core/net/mesh/load"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -20,18 +19,18 @@ type heartbeater struct {
 	*deps
 	loop     *loop
 	sent     time.Time // of the last round
-	lists    heartbeat.JobLists
+	lists    jobLists
 	firstJob int // the index of the job with which the next round begins
 
-	coordinated heartbeat.Round // has only the lists of jobs
-	version     uint64          // of the open jobs in those lists
-	isTransient bool            // the lists hold for only one round
+	coordinated pingRound // has only the lists of jobs
+	version     uint64    // of the open jobs in those lists
+	isTransient bool      // the lists hold for only one round
 }
 
 // sendAll tells the coordinators of this node's tasks, and its fellow coordinators, that it
 // is alive and what it holds.
 func (hb *heartbeater) sendAll(now time.Time) {
-	out := heartbeat.Round{}
+	out := pingRound{}
 	claims, progress := hb.loop.worker.Claims(now), hb.loop.spans.preparing.Progress()
 	for _, c := range claims { // running tasks of all jobs go before queued ones
 		hb.correctClock(c.Generations)
@@ -42,12 +41,12 @@ func (hb *heartbeater) sendAll(now time.Time) {
 		for _, id := range hb.loop.coordinatorsOf(c.Job) {
 			running := c
 			running.Tasks = slices.Clone(c.Tasks[:c.Running])
-			out.To(id).Claim(running)
+			out.to(id).addClaim(running)
 		}
 	}
 	for _, c := range claims {
 		for _, id := range hb.loop.coordinatorsOf(c.Job) {
-			out.To(id).Claim(protocol.Claim{Job: c.Job, Tasks: c.Tasks[c.Running:], Unstarted: c.Unstarted})
+			out.to(id).addClaim(protocol.Claim{Job: c.Job, Tasks: c.Tasks[c.Running:], Unstarted: c.Unstarted})
 		}
 	}
 	hb.addPreparations(now, out)
@@ -55,16 +54,16 @@ func (hb *heartbeater) sendAll(now time.Time) {
 	for id, h := range out {
 		h.Boot = hb.Cluster.Boot()
 		h.Clock = hb.Cluster.Clock.Local()
-		hb.lists.Shorten(now, id, &h.Ping)
+		hb.lists.shorten(now, id, &h.Ping)
 		hb.loop.send(id, &h.Ping)
 	}
 }
 
 // addPreparations tells each job's coordinators what this node is fetching and unpacking for it.
-func (hb *heartbeater) addPreparations(now time.Time, out heartbeat.Round) {
+func (hb *heartbeater) addPreparations(now time.Time, out pingRound) {
 	for _, p := range hb.loop.spans.preparing.List(now, hb.id) {
 		for _, id := range hb.loop.coordinatorsOf(p.Job) {
-			if h := out.To(id); len(h.Preparing) < protocol.MaxPreparations {
+			if h := out.to(id); len(h.Preparing) < protocol.MaxPreparations {
 				h.Preparing = append(h.Preparing, p)
 			}
 		}
@@ -82,18 +81,18 @@ func (hb *heartbeater) correctClock(generations []int64) {
 }
 
 // addCoordinated names the jobs that this node coordinates to their other coordinators.
-func (hb *heartbeater) addCoordinated(now time.Time, out heartbeat.Round) {
+func (hb *heartbeater) addCoordinated(now time.Time, out pingRound) {
 	if hb.coordinated == nil || hb.isTransient || hb.version != hb.loop.open.version {
 		hb.listCoordinated(now)
 	}
 	for id, h := range hb.coordinated {
-		out.To(id).Jobs = h.Jobs
+		out.to(id).Jobs = h.Jobs
 	}
 }
 
 // listCoordinated sets coordinated. The next round begins with the first job that did not fit in this one.
 func (hb *heartbeater) listCoordinated(now time.Time) {
-	hb.coordinated = heartbeat.Round{}
+	hb.coordinated = pingRound{}
 	hb.version = hb.loop.open.version
 	hb.isTransient = false
 
@@ -111,7 +110,7 @@ func (hb *heartbeater) listCoordinated(now time.Time) {
 			continue
 		}
 		for _, id := range coordinators {
-			if id != hb.id && !hb.coordinated.To(id).Coordinates(jobs[at].plan.Job) && !overflowed {
+			if id != hb.id && !hb.coordinated.to(id).addJob(jobs[at].plan.Job) && !overflowed {
 				hb.firstJob, overflowed = at, true
 				hb.isTransient = true
 			}
@@ -133,7 +132,7 @@ func (hb *heartbeater) announceLoad() {
 }
 
 func (hb *heartbeater) receive(now time.Time, from peer.ID, p *protocol.Ping) {
-	hb.loop.clocks.ObserveHeartbeat(now, from, p.Clock)
+	hb.loop.clocks.observeHeartbeat(now, from, p.Clock)
 	claims := map[protocol.CID]protocol.Claim{}
 	if len(p.Claims) > 0 && hb.Cluster.HasRole(from, protocol.RoleWork) {
 		for _, c := range p.Claims {
@@ -145,7 +144,7 @@ func (hb *heartbeater) receive(now time.Time, from peer.ID, p *protocol.Ping) {
 			hb.loop.loans.renew(now, from, p.Boot)
 		}
 	}
-	listed, heard := hb.lists.Receive(now, from, p, hb.loop.open.version)
+	listed, heard := hb.lists.receive(now, from, p, hb.loop.open.version)
 	for _, id := range listed {
 		if j := hb.loop.jobs[id]; j != nil {
 			j.coordinator.FollowFellow(heard, from)

@@ -4,7 +4,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/meshnode/meshnode/internal/core/job/heartbeat"
 	"github.com/meshnode/meshnode/internal/core/job/jobtest"
 	"github.com/meshnode/meshnode/internal/core/net/cluster/clustertest"
 	"github.com/meshnode/meshnode/protocol"
@@ -18,15 +17,15 @@ func TestHeartbeatStaysWithinLimits(t *testing.T) {
 	for i := range tasks {
 		tasks[i] = protocol.Key{Index: i}
 	}
-	h := heartbeat.Round{}.To("peer")
+	h := pingRound{}.to("peer")
 	for _, job := range jobs {
-		h.Claim(protocol.Claim{Job: job, Tasks: tasks[:10:10], Running: 10})
+		h.addClaim(protocol.Claim{Job: job, Tasks: tasks[:10:10], Running: 10})
 	}
 	for _, job := range jobs {
-		h.Claim(protocol.Claim{Job: job, Tasks: tasks[10:]})
+		h.addClaim(protocol.Claim{Job: job, Tasks: tasks[10:]})
 	}
 	for range protocol.MaxInputs + 1 {
-		h.Coordinates(jobs[0])
+		h.addJob(jobs[0])
 	}
 	m, err := protocol.DecodeMessage(protocol.EncodeMessage(&h.Ping))
 	must(t, err)
@@ -48,9 +47,9 @@ func TestHeartbeatsRotateThroughJobs(t *testing.T) {
 				j.coordinator.SetNodes(now, append([]scheduler.Node{fellow}, l.members.nodes...))
 			}
 			for range rounds {
-				out := heartbeat.Round{}
+				out := pingRound{}
 				l.heartbeater.addCoordinated(now, out)
-				for _, job := range out.To(fellow.ID).Jobs {
+				for _, job := range out.to(fellow.ID).Jobs {
 					named[job] = true
 				}
 			}
@@ -66,7 +65,7 @@ func TestSuspendedNodeDoesNotCoordinateAtOnce(t *testing.T) {
 		nodes := startMesh(t, 2).nodes
 		job := nodes[0].hangingJob(t)
 		for _, n := range nodes {
-			before, after, acting := heartbeat.Round{}, heartbeat.Round{}, false
+			before, after, acting := pingRound{}, pingRound{}, false
 			n.inLoop(t, func(now time.Time, l *loop) {
 				l.heartbeater.addCoordinated(now, before)
 				l.stepped = l.stepped.Add(-suspendedAfter)

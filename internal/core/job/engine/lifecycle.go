@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/meshnode/meshnode/internal/base/lifetime"
-	"github.com/meshnode/meshnode/internal/core/job/clocksync"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/scheduler"
 )
@@ -44,7 +43,7 @@ func (s *sweeper) resume(ctx context.Context) {
 	}
 	// With nothing to load there is no reason to wait, and a new node may take long to join.
 	if len(s.strays()) > 0 && lifetime.Await(ctx, s.Cluster.Ready()) {
-		s.loop.clocks.Sample(ctx, s.Cluster.Sources(nil))
+		s.loop.clocks.sample(ctx, s.Cluster.Sources(nil))
 		s.loadStrays(ctx, 0)
 	}
 }
@@ -91,9 +90,9 @@ func (s *sweeper) loadStrays(ctx context.Context, fetches int) {
 // run removes expired jobs until ctx is canceled.
 func (s *sweeper) run(ctx context.Context) {
 	var searched time.Time
-	var clocks clocksync.Comparison
+	var clocks clockComparison
 	for delay := firstSweep; lifetime.Sleep(ctx, delay); delay = sweepEvery {
-		s.loop.clocks.Refresh(ctx, &clocks)
+		s.loop.clocks.refresh(ctx, &clocks)
 		s.expire(ctx, s.Cluster.Clock.Now())
 		if time.Since(searched) >= strayEvery {
 			searched = time.Now()

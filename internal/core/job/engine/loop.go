@@ -11,7 +11,6 @@ import (
 	"github.com/meshnode/meshnode/internal/base/eventqueue"
 	"github.com/meshnode/meshnode/internal/base/lifetime"
 	"github.com/meshnode/meshnode/internal/core/data/replica"
-	"github.com/meshnode/meshnode/internal/core/job/clocksync"
 	"github.com/meshnode/meshnode/internal/core/job/executor"
 	"github.com/meshnode/meshnode/internal/core/job/service"
 	"github.com/meshnode/meshnode/protocol"
@@ -43,7 +42,7 @@ type loop struct {
 	*deps
 	*eventqueue.Queue
 
-	clocks *clocksync.Sync
+	clocks *clockSync
 
 	worker     *scheduler.Worker
 	courier    *scheduler.Courier
@@ -80,7 +79,7 @@ func newLoop(d *deps) *loop {
 		jobs: map[protocol.CID]*job{}, open: newOpenJobs(), reopened: make(chan struct{}, 1),
 		granted: map[uint64]chan struct{}{}, seated: map[jobTask]context.CancelCauseFunc{},
 	}
-	l.clocks = &clocksync.Sync{Clock: l.clock, Loop: l.Queue, Cluster: d.Cluster, Group: d.Group, Logger: d.Logger}
+	l.clocks = &clockSync{clock: l.clock, loop: l.Queue, cluster: d.Cluster, group: d.Group, logger: d.Logger}
 	l.worker.IsForeign = d.Cluster.IsRemote
 	l.loans = loans{loop: l, workers: map[peer.ID]*borrowed{}}
 	l.members = memberView{deps: d, open: &l.open}
@@ -213,7 +212,7 @@ func (l *loop) busy() bool {
 }
 
 func (l *loop) messagesPending() bool {
-	return len(l.inbox) > 0 || l.dispatcher.acks.Pending() || l.courier.Waiting() > 0
+	return len(l.inbox) > 0 || l.dispatcher.acks.pending() || l.courier.Waiting() > 0
 }
 
 // tick does everything that is due.
@@ -248,7 +247,7 @@ func (l *loop) tick(now time.Time) {
 		l.refreshIfStale(now)
 		l.loans.borrow(now)
 	}
-	l.dispatcher.acks.Flush(now, l.send)
+	l.dispatcher.acks.flush(now, l.send)
 	l.flushInbox(now)
 }
 

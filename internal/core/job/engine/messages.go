@@ -10,7 +10,6 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/core/job/ledger"
-	"github.com/meshnode/meshnode/internal/core/job/reply"
 	"github.com/meshnode/meshnode/internal/core/job/verify"
 	"github.com/meshnode/meshnode/internal/core/net/rpc"
 	"github.com/meshnode/meshnode/protocol"
@@ -87,12 +86,12 @@ func (e *Engine) missingBytes(ctx context.Context, inputs []protocol.Sized) int6
 // dispatcher passes messages to the state machines, and sends the replies. The loop owns it.
 //
 // It acknowledges records only while all records of their job are on disk. The worker gets only tasks
-// that the manifest has. A peer gets the receipts of a job at most once in reply.Every.
+// that the manifest has. A peer gets the receipts of a job at most once in replyEvery.
 type dispatcher struct {
 	*deps
 	loop    *loop
-	acks    reply.Acks
-	replies reply.Limiter
+	acks    ackQueue
+	replies replyLimiter
 }
 
 // handle handles a message that Receive has checked, or that this node sent to itself.
@@ -199,7 +198,7 @@ func (in *dispatcher) onDone(now time.Time, from peer.ID, d *protocol.Done, b le
 	in.loop.correct(j, from, b)
 	if d.Number > 0 && isWhole && len(j.unwritten) == 0 { // an acknowledgment promises that the records are on disk
 		// While the job runs, the loop ticks often enough to batch acknowledgments.
-		if ack := in.acks.Add(reply.To{Peer: from, Job: d.Job}, d.Number, !j.ended); ack != nil {
+		if ack := in.acks.add(replyKey{peer: from, job: d.Job}, d.Number, !j.ended); ack != nil {
 			in.loop.send(from, ack)
 		}
 	}
@@ -214,19 +213,19 @@ func (in *dispatcher) onAnnounce(now time.Time, from peer.ID, a *protocol.Announ
 		return
 	}
 	j.used = now
-	to := reply.To{Peer: from, Job: a.Job}
-	allowed := in.replies.Allow(now, to)
+	to := replyKey{peer: from, job: a.Job}
+	allowed := in.replies.allow(now, to)
 	a.Want = a.Want && allowed
 	for _, d := range j.plan.Ledger.LackedBy(a) {
 		if len(d.Receipts) > 0 {
-			in.replies.Record(now, to)
+			in.replies.record(now, to)
 		}
 		in.loop.send(from, d)
 	}
 	switch {
 	case !a.Reply:
 	case allowed && j.coordinator.Ending().Diverged():
-		in.replies.Record(now, to)
+		in.replies.record(now, to)
 		in.loop.perform(now, j.coordinator.Ending().Announce(from, true, false))
 	case j.plan.Ledger.Lacks(a):
 		in.loop.send(from, j.plan.Ledger.Announce(true, false))

@@ -1,4 +1,4 @@
-package integrity
+package storage
 
 import (
 	"maps"
@@ -8,11 +8,8 @@ import (
 	"github.com/meshnode/meshnode/protocol"
 )
 
-// MaxLost bounds the blocks in a Lost.
-const MaxLost = 1 << 16
-
-// Lost is a durable set of blocks.
-type Lost struct {
+// lostSet is a durable set of at most MaxLost blocks. It is safe for concurrent use.
+type lostSet struct {
 	save    func(c protocol.CID, lost bool)
 	changed chan struct{}
 
@@ -20,9 +17,9 @@ type Lost struct {
 	blocks map[protocol.CID]bool
 }
 
-// NewLost returns a set that has the saved blocks, and passes each change to save.
-func NewLost(saved []protocol.CID, save func(c protocol.CID, lost bool)) *Lost {
-	l := &Lost{save: save, changed: make(chan struct{}, 1), blocks: map[protocol.CID]bool{}}
+// newLostSet returns a set that has the saved blocks, and passes each change to save.
+func newLostSet(saved []protocol.CID, save func(c protocol.CID, lost bool)) *lostSet {
+	l := &lostSet{save: save, changed: make(chan struct{}, 1), blocks: map[protocol.CID]bool{}}
 	for _, c := range saved {
 		l.blocks[c] = true
 	}
@@ -30,17 +27,17 @@ func NewLost(saved []protocol.CID, save func(c protocol.CID, lost bool)) *Lost {
 }
 
 // List returns the blocks, in no particular order.
-func (l *Lost) List() []protocol.CID {
+func (l *lostSet) List() []protocol.CID {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return slices.Collect(maps.Keys(l.blocks))
 }
 
 // Changed returns a channel that has a value after the set has changed.
-func (l *Lost) Changed() <-chan struct{} { return l.changed }
+func (l *lostSet) Changed() <-chan struct{} { return l.changed }
 
 // Add adds a block, unless the set is full.
-func (l *Lost) Add(c protocol.CID) {
+func (l *lostSet) Add(c protocol.CID) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if len(l.blocks) < MaxLost {
@@ -50,7 +47,7 @@ func (l *Lost) Add(c protocol.CID) {
 }
 
 // Remove removes a block, and reports whether it was in the set.
-func (l *Lost) Remove(c protocol.CID) bool {
+func (l *lostSet) Remove(c protocol.CID) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if !l.blocks[c] {
@@ -61,7 +58,7 @@ func (l *Lost) Remove(c protocol.CID) bool {
 	return true
 }
 
-func (l *Lost) commit(c protocol.CID) {
+func (l *lostSet) commit(c protocol.CID) {
 	l.save(c, l.blocks[c])
 	select {
 	case l.changed <- struct{}{}:

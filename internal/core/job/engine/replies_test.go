@@ -1,4 +1,4 @@
-package reply
+package engine
 
 import (
 	"fmt"
@@ -9,17 +9,17 @@ import (
 )
 
 func TestReplyLimiterIsBounded(t *testing.T) {
-	var r Limiter
+	var r replyLimiter
 	now := time.Unix(1e9, 0)
 	for i := range maxReplies + 10 {
-		to := To{Peer: peer.ID(fmt.Sprint(i))}
-		if allowed := r.Allow(now, to); allowed != (i < maxReplies) {
+		to := replyKey{peer: peer.ID(fmt.Sprint(i))}
+		if allowed := r.allow(now, to); allowed != (i < maxReplies) {
 			t.Fatalf("reply %d: allowed=%v", i, allowed)
 		} else if allowed {
-			r.Record(now, to)
+			r.record(now, to)
 		}
 	}
-	if allowed := r.Allow(now.Add(Every), To{Peer: "late"}); !allowed || len(r.last) != 0 {
+	if allowed := r.allow(now.Add(replyEvery), replyKey{peer: "late"}); !allowed || len(r.last) != 0 {
 		t.Errorf("after the period: allowed=%v, and %d replies are remembered", allowed, len(r.last))
 	}
 }

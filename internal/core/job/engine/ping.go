@@ -1,6 +1,4 @@
-// Package heartbeat assembles the heartbeats that a node sends about its jobs. Its types are not safe for
-// concurrent use.
-package heartbeat
+package engine
 
 import (
 	"slices"
@@ -10,15 +8,15 @@ import (
 	"github.com/meshnode/meshnode/protocol"
 )
 
-// Builder builds a protocol.Ping within its limits. A peer rejects an oversized one entirely.
-type Builder struct {
+// pingBuilder builds a protocol.Ping within its limits. A peer rejects an oversized one entirely.
+type pingBuilder struct {
 	protocol.Ping
 	index map[protocol.CID]int // of each job's claim
 	size  int                  // the jobs and tasks in Claims
 }
 
-// Claim adds as much of a claim as fits, running tasks first. The rest is offered again.
-func (h *Builder) Claim(c protocol.Claim) {
+// addClaim adds as much of a claim as fits, running tasks first. The rest is offered again.
+func (h *pingBuilder) addClaim(c protocol.Claim) {
 	at, known := h.index[c.Job]
 	room := protocol.MaxClaims - h.size
 	if !known {
@@ -47,8 +45,8 @@ func (h *Builder) Claim(c protocol.Claim) {
 	h.Claims = append(h.Claims, c)
 }
 
-// Coordinates adds a job that this node coordinates, and reports whether it fit.
-func (h *Builder) Coordinates(job protocol.CID) bool {
+// addJob adds a job that this node coordinates, and reports whether it fit.
+func (h *pingBuilder) addJob(job protocol.CID) bool {
 	if len(h.Jobs) >= protocol.MaxInputs {
 		return false
 	}
@@ -56,13 +54,13 @@ func (h *Builder) Coordinates(job protocol.CID) bool {
 	return true
 }
 
-// Round holds the heartbeats of one round, by recipient.
-type Round map[peer.ID]*Builder
+// pingRound holds the heartbeats of one round, by recipient.
+type pingRound map[peer.ID]*pingBuilder
 
-// To returns the heartbeat for a recipient.
-func (all Round) To(id peer.ID) *Builder {
+// to returns the heartbeat for a recipient.
+func (all pingRound) to(id peer.ID) *pingBuilder {
 	if all[id] == nil {
-		all[id] = &Builder{index: map[protocol.CID]int{}}
+		all[id] = &pingBuilder{index: map[protocol.CID]int{}}
 	}
 	return all[id]
 }

@@ -1,4 +1,4 @@
-package integrity
+package storage
 
 import (
 	"testing"
@@ -9,9 +9,9 @@ import (
 func TestLimiter(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		start := time.Now()
-		p := NewLimiter(1 << 20)
+		p := newScrubLimiter(1 << 20)
 		for range 5000 {
-			if err := p.Wait(t.Context(), 1<<10); err != nil {
+			if err := p.wait(t.Context(), 1<<10); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -20,7 +20,7 @@ func TestLimiter(t *testing.T) {
 		}
 		time.Sleep(time.Hour)
 		start = time.Now()
-		if err := p.Wait(t.Context(), 1<<20); err != nil {
+		if err := p.wait(t.Context(), 1<<20); err != nil {
 			t.Fatal(err)
 		}
 		if took := time.Since(start); took < 980*time.Millisecond {

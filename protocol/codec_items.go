@@ -1,12 +1,11 @@
-// Package items measures CBOR data without decoding it. Its functions are safe for concurrent use.
-package items
+package protocol
 
 import "encoding/binary"
 
-// Count counts the CBOR items in b, including nested ones, by reading heads and skipping the
+// countItems counts the CBOR items in b, including nested ones, by reading heads and skipping the
 // content of strings (RFC 8949, section 3). It stops after limit, or at malformed input, which
 // the decoder rejects.
-func Count(b []byte, limit int) int {
+func countItems(b []byte, limit int) int {
 	n := 0
 	for len(b) > 0 && n <= limit {
 		n++

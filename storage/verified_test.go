@@ -1,4 +1,4 @@
-package integrity
+package storage
 
 import (
 	"slices"
@@ -10,7 +10,7 @@ import (
 
 // TestVerifiedIsBounded overfills the cache, and verifies a block whose bytes have changed.
 func TestVerifiedIsBounded(t *testing.T) {
-	p := NewVerified()
+	p := newVerifiedSet()
 	for i := range maxVerified {
 		p.sums[protocol.CID(strconv.Itoa(i))] = 0
 	}

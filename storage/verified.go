@@ -1,6 +1,4 @@
-// Package integrity has the bookkeeping of a store's checks: which blocks are known to be intact, which
-// are lost, and how fast a scrub may read. Verified and Lost are safe for concurrent use.
-package integrity
+package storage
 
 import (
 	"hash/maphash"
@@ -9,26 +7,27 @@ import (
 	"github.com/meshnode/meshnode/protocol"
 )
 
-// maxVerified limits a Verified. It covers 64 GiB of chunks in about 8 MiB.
+// maxVerified limits a verifiedSet. It covers 64 GiB of chunks in about 8 MiB.
 const maxVerified = 1 << 16
 
-// Verified remembers the blocks that were verified against their CIDs since it was created. Later reads
+// verifiedSet remembers the blocks that were verified against their CIDs since it was created. Later reads
 // compare a 64-bit checksum instead, which costs a tenth as much or less and still detects disk
 // corruption. The checksum has a random seed, so an attacker cannot construct a collision.
-type Verified struct {
+// It is safe for concurrent use.
+type verifiedSet struct {
 	seed maphash.Seed
 
 	mu   sync.Mutex
 	sums map[protocol.CID]uint64
 }
 
-// NewVerified returns an empty cache.
-func NewVerified() *Verified {
-	return &Verified{seed: maphash.MakeSeed(), sums: map[protocol.CID]uint64{}}
+// newVerifiedSet returns an empty cache.
+func newVerifiedSet() *verifiedSet {
+	return &verifiedSet{seed: maphash.MakeSeed(), sums: map[protocol.CID]uint64{}}
 }
 
 // Note remembers that data matches c.
-func (p *Verified) Note(c protocol.CID, data []byte) {
+func (p *verifiedSet) Note(c protocol.CID, data []byte) {
 	if len(data) <= protocol.MaxInline { // hashing it again is cheaper than caching
 		return
 	}
@@ -45,7 +44,7 @@ func (p *Verified) Note(c protocol.CID, data []byte) {
 }
 
 // Has reports whether a block was noted, which means that it is not small.
-func (p *Verified) Has(c protocol.CID) bool {
+func (p *verifiedSet) Has(c protocol.CID) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	_, known := p.sums[c]
@@ -53,7 +52,7 @@ func (p *Verified) Has(c protocol.CID) bool {
 }
 
 // Verify reports whether data matches c.
-func (p *Verified) Verify(c protocol.CID, data []byte) bool {
+func (p *verifiedSet) Verify(c protocol.CID, data []byte) bool {
 	p.mu.Lock()
 	sum, known := p.sums[c]
 	p.mu.Unlock()

@@ -1,4 +1,4 @@
-package heartbeat
+package engine
 
 import (
 	"maps"
@@ -10,7 +10,7 @@ import (
 )
 
 func TestJobListIsLeftOutOnlyWhileThePeerHasIt(t *testing.T) {
-	var a, b JobLists
+	var a, b jobLists
 	now := time.Unix(1e9, 0)
 	jobs := []protocol.CID{"x", "y"}
 	heard, version := map[protocol.CID]*time.Time{}, uint64(0)
@@ -18,8 +18,8 @@ func TestJobListIsLeftOutOnlyWhileThePeerHasIt(t *testing.T) {
 		t.Helper()
 		now = now.Add(protocol.PingEvery)
 		p := &protocol.Ping{Jobs: slices.Clone(jobs)}
-		a.Shorten(now, "b", p)
-		listed, at := b.Receive(now, "a", p, version)
+		a.shorten(now, "b", p)
+		listed, at := b.receive(now, "a", p, version)
 		for _, job := range listed {
 			heard[job] = at
 		}
@@ -36,12 +36,12 @@ func TestJobListIsLeftOutOnlyWhileThePeerHasIt(t *testing.T) {
 	}
 	answer := func() {
 		p := &protocol.Ping{}
-		b.Shorten(now, "a", p)
-		a.Receive(now, "b", p, 0)
+		b.shorten(now, "a", p)
+		a.receive(now, "b", p, 0)
 	}
 
 	send("at first", true, true)
-	a.Receive(now, "b", &protocol.Ping{}, 0)
+	a.receive(now, "b", &protocol.Ping{}, 0)
 	send("to an earlier release", true, true)
 	answer()
 	send("after a confirmation", false, true)
@@ -53,7 +53,7 @@ func TestJobListIsLeftOutOnlyWhileThePeerHasIt(t *testing.T) {
 	jobs = []protocol.CID{"x", "z"}
 	send("after a change", true, true)
 	answer()
-	b = JobLists{}
+	b = jobLists{}
 	send("just after the peer's restart", false, false)
 	send("before the confirmation expires", false, false)
 	send("to a silent peer", true, true)

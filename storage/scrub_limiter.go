@@ -1,27 +1,27 @@
-package integrity
+package storage
 
 import (
 	"context"
 	"time"
 )
 
-// Limiter limits a reader's throughput.
-type Limiter struct {
+// scrubLimiter limits a reader's throughput.
+type scrubLimiter struct {
 	rate int64     // bytes per second; unlimited if not positive
 	next time.Time // earliest time of the next read
 }
 
-// NewLimiter returns a Limiter for a rate in bytes per second.
-func NewLimiter(rate int64) Limiter {
-	return Limiter{rate: rate, next: time.Now()}
+// newScrubLimiter returns a scrubLimiter for a rate in bytes per second.
+func newScrubLimiter(rate int64) scrubLimiter {
+	return scrubLimiter{rate: rate, next: time.Now()}
 }
 
 // rateSlack is how far a reader may run ahead of the rate. Sleeping for each small block would cost
 // more than reading it.
 const rateSlack = 10 * time.Millisecond
 
-// Wait accounts for n bytes and sleeps as long as the rate requires.
-func (p *Limiter) Wait(ctx context.Context, n int) error {
+// wait accounts for n bytes and sleeps as long as the rate requires.
+func (p *scrubLimiter) wait(ctx context.Context, n int) error {
 	if p.rate <= 0 {
 		return ctx.Err()
 	}

@@ -1,4 +1,4 @@
-package heartbeat
+package engine
 
 import (
 	"maps"
@@ -19,16 +19,16 @@ const (
 	listTTL = time.Minute
 )
 
-// JobLists leaves the list of coordinated jobs out of a heartbeat while its recipient has it. Thousands of jobs may
+// jobLists leaves the list of coordinated jobs out of a heartbeat while its recipient has it. Thousands of jobs may
 // wait for hours. The zero value is ready for use.
 //
 // Invariant: a list is left out only if the recipient has just confirmed it, which an earlier release never does.
-type JobLists struct{ peers map[peer.ID]*exchange }
+type jobLists struct{ peers map[peer.ID]*listExchange }
 
-// exchange holds the lists that two nodes have last sent each other.
-type exchange struct {
+// listExchange holds the lists that two nodes have last sent each other.
+type listExchange struct {
 	sent, received jobList
-	version        uint64     // with which Receive last returned the received list
+	version        uint64     // with which receive last returned the received list
 	heard          *time.Time // as returned then
 
 	confirmed   uint64 // the number of the sent list that the peer has
@@ -41,20 +41,20 @@ type jobList struct {
 	jobs   []protocol.CID
 }
 
-func (l *JobLists) with(now time.Time, id peer.ID) *exchange {
+func (l *jobLists) with(now time.Time, id peer.ID) *listExchange {
 	if l.peers == nil {
-		l.peers = map[peer.ID]*exchange{}
+		l.peers = map[peer.ID]*listExchange{}
 	}
 	if l.peers[id] == nil {
-		maps.DeleteFunc(l.peers, func(_ peer.ID, e *exchange) bool { return now.Sub(e.used) > listTTL })
-		l.peers[id] = &exchange{}
+		maps.DeleteFunc(l.peers, func(_ peer.ID, e *listExchange) bool { return now.Sub(e.used) > listTTL })
+		l.peers[id] = &listExchange{}
 	}
 	l.peers[id].used = now
 	return l.peers[id]
 }
 
-// Shorten prepares a heartbeat for sending.
-func (l *JobLists) Shorten(now time.Time, to peer.ID, p *protocol.Ping) {
+// shorten prepares a heartbeat for sending.
+func (l *jobLists) shorten(now time.Time, to peer.ID, p *protocol.Ping) {
 	e := l.with(now, to)
 	switch {
 	case len(p.Jobs) == 0:
@@ -70,10 +70,10 @@ func (l *JobLists) Shorten(now time.Time, to peer.ID, p *protocol.Ping) {
 	}
 }
 
-// Receive handles a heartbeat. It returns the jobs that this lists or refers to, unless it has returned them before
+// receive handles a heartbeat. It returns the jobs that this lists or refers to, unless it has returned them before
 // with the same version, which identifies the receiver's own set of jobs. Heard is the time of the latest heartbeat
 // with these jobs, and later calls advance it.
-func (l *JobLists) Receive(now time.Time, from peer.ID, p *protocol.Ping, version uint64) (jobs []protocol.CID, heard *time.Time) {
+func (l *jobLists) receive(now time.Time, from peer.ID, p *protocol.Ping, version uint64) (jobs []protocol.CID, heard *time.Time) {
 	e := l.with(now, from)
 	e.confirmed = p.Knows
 	e.confirmedAt = now
