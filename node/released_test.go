@@ -78,10 +78,18 @@ func startReleasedStore(t *testing.T, dir string, offset time.Duration) (n *node
 // startReleasedNode is like startReleasedStore for a node of any name.
 func startReleasedNode(t *testing.T, name, dir string, offset time.Duration) (n *node.Node, stop func()) {
 	t.Helper()
-	n, err := node.New(node.Config{
-		Dir: dir, Name: name, Listen: []string{"/ip4/127.0.0.1/tcp/0"}, Slots: 2, Testing: true, AllowExec: true,
-		Faults: &node.Faults{Skew: func() time.Duration { return offset }},
-	})
+	return startReleasedConfig(t, node.Config{Dir: dir, Name: name}, offset)
+}
+
+// startReleasedConfig is like startReleasedNode for a node with further settings, such as functions.
+func startReleasedConfig(t *testing.T, cfg node.Config, offset time.Duration) (n *node.Node, stop func()) {
+	t.Helper()
+	cfg.Listen = []string{"/ip4/127.0.0.1/tcp/0"}
+	cfg.Slots = 2
+	cfg.Testing = true
+	cfg.AllowExec = true
+	cfg.Faults = &node.Faults{Skew: func() time.Duration { return offset }}
+	n, err := node.New(cfg)
 	if err != nil {
 		t.Fatal(err)
 	}

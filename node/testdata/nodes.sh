@@ -54,9 +54,9 @@ stop() {
 	unset "pids[$1]"
 }
 
-# archive NAME [DIR...] stops desk and writes its directory, and any others, to NAME.tar.gz.
+# archive NAME [DIR...] stops desk if it runs, and writes its directory, and any others, to NAME.tar.gz.
 archive() {
-	stop desk
+	if [ -n "${pids[desk]:-}" ]; then stop desk; fi
 	rm -rf desk/tmp desk/tasks desk/store/ballast # the ballast is 4 MiB of reserved space
 	rm -f desk/process.json # it names the host and the binary
 	mv desk node
