@@ -108,12 +108,12 @@ func TestTwoNodesOnOneMachine(t *testing.T) {
 	mentions(t, first.must("member", "ls"), "work (ephemeral)")
 }
 
-// TestPeopleAfterAnUpdate updates a mesh of the last release node by node.
+// TestPeopleAfterAnUpdate updates a mesh of the last release without people, node by node.
 func TestPeopleAfterAnUpdate(t *testing.T) {
 	needs.Time(t, "it builds an earlier release")
 	m := newMachine(t)
 	current := m.bin
-	m.bin = earlierBinary(t, latest)
+	m.bin = earlierBinary(t, noPeople)
 	a := m.start("a", "--allow-exec")
 	b := m.start("b", "--allow-exec", "--join", a.invite())
 	laptop := m.start("laptop", "--join", a.inviteWith("--roles", "submit"))

@@ -24,7 +24,8 @@ const (
 	wholeFiles = "cabddc15" // the last release that neither spread files nor started attached jobs early
 	plainJobs  = "38942461" // the last release without images, ranks, schedules and services
 	noEvents   = "78c05abf" // the last release without events, portable nodes and preemption
-	latest     = "ae114bf3"
+	noPeople   = "ae114bf3" // the last release without people, durable calls, backups and restarts
+	latest     = "f4779dd9"
 )
 
 // releaseBuilds maps a commit to a func() (string, error) that builds it once for all tests.
@@ -99,7 +100,7 @@ func TestMeshIsUpdated(t *testing.T) {
 	t.Parallel()
 	t.Run(format1, updateDuringJob)
 	t.Run(earlier, func(t *testing.T) { updateDuringWrites(t, earlier) })
-	for _, release := range []string{wholeFiles, plainJobs, noEvents, latest} {
+	for _, release := range []string{wholeFiles, plainJobs, noEvents, noPeople, latest} {
 		t.Run(release+"/writes", func(t *testing.T) { updateDuringWrites(t, release) })
 		t.Run(release+"/jobs", func(t *testing.T) { updateBetweenJobs(t, release) })
 		t.Run(release+"/large files", func(t *testing.T) { updateWithLargeFiles(t, release) })
@@ -154,7 +155,7 @@ func updateWithLargeFiles(t *testing.T, release string) {
 			check("/spread")
 		}
 	}
-	if release == latest { // it has today's store format
+	if release == noPeople || release == latest { // they have today's store format
 		m.bin = old
 		nodes[2] = m.update(nodes[2])
 	} else {

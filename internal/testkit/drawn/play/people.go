@@ -49,14 +49,7 @@ func (p registrar) own(acceptor *model.Node, op story.Op) bool {
 	}
 	p.meet(op.Words())
 
-	asked := p.run(n, "member", "owner", person)
-	if slices.ContainsFunc(p.mesh.Members(), func(m *model.Node) bool { return m.Has(story.Release) }) {
-		if asked.Status == 0 {
-			p.fail(model.Fail(model.NotRefused, op, "a member of the last release would not obey the owner"))
-		}
-		return true
-	}
-	p.mustSucceed(op, asked)
+	p.mustSucceed(op, p.run(n, "member", "owner", person))
 	if !p.mesh.MayAccept(n, person) && !p.accepts(acceptor, op, member{ID: self.ID, AsksFor: person}) {
 		return true
 	}
