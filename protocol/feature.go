@@ -39,8 +39,11 @@ const (
 	FeaturePeople    // it lets a node act for its owner's other nodes
 )
 
-// features gives each feature its level. The releases of levelLabeled state no level, so each of their features
-// has a label or a libp2p protocol of its own. A later feature has only a level.
+// features gives each feature its level. A node of levelLabeled states no level, so each of its features has a
+// label or a libp2p protocol of its own. A later feature has only a level.
+//
+// Every member has at least levelLabeled. A node must still announce those features, because the releases ae114bf3
+// and f4779dd9 look for them.
 var features = [...]struct {
 	level    Level
 	label    string

@@ -185,7 +185,9 @@ const (
 	PeopleProtocol = "/meshnode/people/1"
 	// AccessProtocol carries SSH to a running script.
 	AccessProtocol = "/meshnode/access/1"
-	// JobProtocol2 carries the same messages without spans, for nodes that lack JobProtocol.
+	// JobProtocol2 carried the messages of JobProtocol without spans.
+	//
+	// Deprecated: No node opens or accepts it. Use JobProtocol.
 	JobProtocol2 = "/meshnode/job/2"
 	// CallProtocol carries RPCs.
 	CallProtocol = "/meshnode/call/1"
@@ -203,11 +205,15 @@ const (
 	RollProtocol = "/meshnode/roll/1"
 	// RemovalProtocol distributes removals from the mesh.
 	RemovalProtocol = "/meshnode/removal/1"
-	// PoolProtocol carries pool calls and their replies. A node that lacks it is sent no calls.
+	// PoolProtocol is never opened. A node lists it because the releases ae114bf3 and f4779dd9 send no pool
+	// calls to a node that does not.
 	PoolProtocol = "/meshnode/pool/1"
-	// PipeProtocol carries a byte stream between two programs.
+	// PipeProtocol carried the bytes of PipeProtocol2 in a stream that ended with its connection.
+	//
+	// Deprecated: No node opens or accepts it. Use PipeProtocol2.
 	PipeProtocol = "/meshnode/pipe/1"
-	// PoolProtocol2 and PipeProtocol2 carry the same bytes in a stream that can continue on a new connection.
+	// PoolProtocol2 carries pool calls and their replies, and PipeProtocol2 a byte stream between two programs.
+	// Their streams can continue on a new connection.
 	PoolProtocol2 = "/meshnode/pool/2"
 	PipeProtocol2 = "/meshnode/pipe/2"
 	// DHTPrefix is the prefix of the Kademlia protocol, so that a mesh never

@@ -6,7 +6,7 @@ import (
 )
 
 // This file defines the messages with which a node asks another to serve pool calls, for which a
-// caller is waiting. Each serving program has its own stream of PoolProtocol (see
+// caller is waiting. Each serving program has its own stream of PoolProtocol2 (see
 // internal/core/pool/calls). Nothing is signed or stored, because the results are useless if the caller
 // dies.
 

@@ -117,11 +117,11 @@ func TestWorkSurvivesUpgradeToDirectConnection(t *testing.T) {
 		a := start(t, behindFirewall(outsideConfig(joining(t, middle)), &open))
 		b := start(t, behindFirewall(outsideConfig(joining(t, middle)), &open))
 		meshtest.Await(t, "a relayed connection", func() bool { return slices.Contains(a.Reachability().Relayed, b.ID()) })
-		b.Host().SetStreamHandler(protocol.PipeProtocol, func(s network.Stream) {
+		b.Host().SetStreamHandler(protocol.PipeProtocol2, func(s network.Stream) {
 			_, _ = io.Copy(s, s)
 			_ = s.Close()
 		})
-		pipe, err := a.Host().NewStream(t.Context(), b.ID(), protocol.PipeProtocol)
+		pipe, err := a.Host().NewStream(t.Context(), b.ID(), protocol.PipeProtocol2)
 		if err != nil {
 			t.Fatal(err)
 		}

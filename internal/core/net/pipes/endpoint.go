@@ -20,7 +20,7 @@ import (
 
 // Stream is a byte stream to another node. It continues on a new connection, also from a new address.
 // It fails with ErrLost once that node is known to have stopped, or has been out of reach for
-// protocol.Grace. With a node of an earlier release, it fails when its connection does.
+// protocol.Grace.
 type Stream interface {
 	// Close returns at once, and the bytes that were written are still delivered.
 	io.ReadWriteCloser
@@ -46,7 +46,6 @@ var ErrLost = errors.New("the stream to the other node was lost")
 // Protocols names a service on the wire.
 type Protocols struct {
 	Resumable libp2p.ID // each libp2p stream begins with a hello, and is a link of a resumable stream
-	Plain     libp2p.ID // of earlier releases, if they have the service: the libp2p stream itself carries the bytes
 }
 
 // Endpoint opens and accepts the streams of one service, with any number of peers.
@@ -71,9 +70,6 @@ type streamKey struct {
 func Listen(c *cluster.Cluster, group *lifetime.Group, protocols Protocols, handle func(Stream)) *Endpoint {
 	e := &Endpoint{cluster: c, group: group, protocols: protocols, handle: handle, streams: map[streamKey]*stream{}}
 	c.Wire.Accept(protocols.Resumable, e.accept)
-	if protocols.Plain != "" {
-		c.Wire.Accept(protocols.Plain, func(s network.Stream) { handle(e.plain(s)) })
-	}
 	return e
 }
 
@@ -82,16 +78,9 @@ func (e *Endpoint) Dial(ctx context.Context, to peer.ID) (Stream, error) {
 	if to == e.cluster.ID() {
 		return e.dialSelf()
 	}
-	ids := []libp2p.ID{e.protocols.Resumable}
-	if e.protocols.Plain != "" {
-		ids = append(ids, e.protocols.Plain)
-	}
-	link, err := e.cluster.Wire.Open(ctx, to, ids...)
+	link, err := e.cluster.Wire.Open(ctx, to, e.protocols.Resumable)
 	if err != nil {
 		return nil, err
-	}
-	if link.Protocol() == e.protocols.Plain {
-		return e.plain(link), nil
 	}
 	key := streamKey{peer: to}
 	_, _ = rand.Read(key.id[:]) // it never fails

@@ -102,20 +102,3 @@ func TestPipeEndsOnEvidenceOrAfterTheGrace(t *testing.T) {
 		}
 	}
 }
-
-func TestPipeToAnEarlierRelease(t *testing.T) {
-	clustertest.Run(t, func(t *testing.T) {
-		s, c := start(t)
-		c.Member(0).Host.RemoveStreamHandler(protocol.PipeProtocol2)
-		time.Sleep(time.Second) // member 1 is told
-		_, near, far := connect(t, s[0], s[1])
-		_, _ = far.Write([]byte("abc"))
-		if _, plain := near.(plainStream); !plain {
-			t.Fatalf("the stream is a %T", near)
-		}
-		c.SetState(1, view.StateDead)
-		if got, err := io.ReadAll(near); string(got) != "abc" || err == nil {
-			t.Errorf("read %q, %v", got, err)
-		}
-	})
-}

@@ -67,7 +67,7 @@ func (w *Wire) deliver(ctx context.Context, to peer.ID, box chan []byte) {
 // stream opens a stream and writes to it until it breaks, idles or is bypassed by a direct
 // connection. If the peer is unreachable, the queued messages are dropped.
 func (w *Wire) stream(ctx context.Context, to peer.ID, box chan []byte) {
-	s, err := w.Open(ctx, to, protocol.JobProtocol, protocol.JobProtocol2)
+	s, err := w.Open(ctx, to, protocol.JobProtocol)
 	if err != nil {
 		for range len(box) {
 			<-box
@@ -81,9 +81,6 @@ func (w *Wire) stream(ctx context.Context, to peer.ID, box chan []byte) {
 	for {
 		select {
 		case frame := <-box:
-			if s.Protocol() == protocol.JobProtocol2 {
-				frame = withoutSpans(frame)
-			}
 			_ = s.SetWriteDeadline(time.Now().Add(writeTimeout))
 			if protocol.WriteFrame(out, frame) != nil || len(box) == 0 && out.Flush() != nil {
 				return
@@ -101,15 +98,6 @@ func (w *Wire) stream(ctx context.Context, to peer.ID, box chan []byte) {
 			return
 		}
 	}
-}
-
-// withoutSpans re-encodes a message for a node that does not understand task spans.
-func withoutSpans(frame []byte) []byte {
-	m, err := protocol.DecodeMessage(frame)
-	if err != nil {
-		return frame // every node rejects it in either form
-	}
-	return protocol.EncodeUnfolded(m)
 }
 
 // admit counts an inbound stream, unless the peer has too many.

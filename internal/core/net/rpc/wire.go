@@ -129,7 +129,7 @@ func New(cfg Config) *Wire {
 		outboxes: map[peer.ID]chan []byte{}, inbound: map[peer.ID]int{}, stall: stallTimeout, group: lifetime.NewGroup(),
 	}
 	w.streams = map[libp2p.ID]network.StreamHandler{
-		protocol.CallProtocol: w.serveCall, protocol.JobProtocol: w.serveMessages, protocol.JobProtocol2: w.serveMessages,
+		protocol.CallProtocol: w.serveCall, protocol.JobProtocol: w.serveMessages,
 	}
 	return w
 }
@@ -168,11 +168,11 @@ func (w *Wire) Sent() map[string]int64 { return w.sent.All() }
 // Received returns the number of messages and calls received and decoded, by kind.
 func (w *Wire) Received() map[string]int64 { return w.received.All() }
 
-// Open opens a stream to a node, using the first of ids that the node supports.
-func (w *Wire) Open(ctx context.Context, to peer.ID, ids ...libp2p.ID) (network.Stream, error) {
+// Open opens a stream to a node.
+func (w *Wire) Open(ctx context.Context, to peer.ID, id libp2p.ID) (network.Stream, error) {
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
-	return w.cfg.Host.NewStream(ctx, to, ids...)
+	return w.cfg.Host.NewStream(ctx, to, id)
 }
 
 // allows reports whether p is allowed, and counts a refusal if it is not.

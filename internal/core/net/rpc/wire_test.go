@@ -1,17 +1,14 @@
 package rpc
 
 import (
-	"bufio"
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/host"
-	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 	"go.uber.org/goleak"
 
@@ -68,31 +65,6 @@ func TestWireKeepsOrder(t *testing.T) {
 		case <-time.After(20 * time.Second):
 			t.Fatalf("message %d did not come", i)
 		}
-	}
-}
-
-// TestLegacyPeerGetsTasksWithoutSpans sends to a node that would ignore task spans.
-func TestLegacyPeerGetsTasksWithoutSpans(t *testing.T) {
-	a, b := twoHosts(t)
-	frames := make(chan []byte, 1)
-	b.SetStreamHandler(protocol.JobProtocol2, func(s network.Stream) {
-		frame, _ := protocol.ReadFrame(bufio.NewReader(s), protocol.MaxMessage)
-		frames <- frame
-	})
-	from := New(Config{Host: a})
-	defer from.Close()
-	tasks := protocol.KeysOf([]protocol.Span{{From: 7, Count: 3}})
-	from.Send(b.ID(), &protocol.Release{Job: EmptyBlock, Tasks: tasks})
-	select {
-	case frame := <-frames:
-		var got struct {
-			Tasks []protocol.Key `cbor:"2,keyasint"`
-		}
-		if len(frame) == 0 || protocol.Decode(frame[1:], &got) != nil || !slices.Equal(got.Tasks, tasks) {
-			t.Errorf("it reads %v in %x", got.Tasks, frame)
-		}
-	case <-time.After(testTimeout):
-		t.Fatal("nothing came")
 	}
 }
 

@@ -68,7 +68,7 @@ func (m *sessionMesh) borrowedPlaces() (places []calls.Node) {
 		}
 		for _, member := range members {
 			n, isBorrowed := l.nodes[member.ID]
-			takesWork := !member.Draining && m.cluster.HasRole(n.ID, protocol.RoleWork) && m.acceptsCalls(n.ID)
+			takesWork := !member.Draining && m.cluster.HasRole(n.ID, protocol.RoleWork)
 			if isBorrowed && n.Boot == member.Boot && takesWork {
 				slots := min(n.Slots, n.Fits(m.needs, protocol.Usage{}))
 				places = append(places, calls.Node{ID: n.ID, Name: member.Name, Slots: slots, Load: n.Load, Paused: member.Paused})

@@ -243,8 +243,6 @@ func (m *sessionMesh) Places() ([]calls.Node, error) {
 			}
 		case member.Self:
 			out = slices.Insert(out, 0, place)
-		case !m.acceptsCalls(member.ID):
-			why = fmt.Errorf("%s: it runs an earlier release that does not answer calls; update it", member.Name)
 		default:
 			out = append(out, place)
 		}
@@ -256,12 +254,6 @@ func (m *sessionMesh) Places() ([]calls.Node, error) {
 		return nil, fmt.Errorf("%w; %s", why, largest)
 	}
 	return nil, why
-}
-
-// acceptsCalls reports false only if a member is known not to support the protocol.
-func (m *sessionMesh) acceptsCalls(id peer.ID) bool {
-	supported, err := m.cluster.Host().Peerstore().GetProtocols(id)
-	return err != nil || len(supported) == 0 || slices.Contains(supported, protocol.PoolProtocol)
 }
 
 // Changed implements calls.Mesh.

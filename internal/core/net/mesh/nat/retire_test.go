@@ -60,7 +60,7 @@ func echo(t *testing.T, s network.Stream) {
 
 func TestRelayedConnectionClosesOnlyWhenIdle(t *testing.T) {
 	for _, work := range []libp2pproto.ID{
-		protocol.PoolProtocol, protocol.PipeProtocol, protocol.CallProtocol, protocol.BlockProtocol, protocol.JobProtocol, "/future/1",
+		protocol.PoolProtocol2, protocol.PipeProtocol2, protocol.CallProtocol, protocol.BlockProtocol, protocol.JobProtocol, "/future/1",
 	} {
 		meshtest.Simulate(t, func(t *testing.T, sim *meshtest.Net) {
 			a, b, relayed := sim.RelayedPair()
@@ -93,7 +93,7 @@ func TestRetiringKeepsDataInFlight(t *testing.T) {
 		runRetirers(t, a, b)
 		const streams, size = 2, 200 << 10 // together more than the relay's send window of 256 KiB
 		received := make(chan error, streams)
-		b.SetStreamHandler(protocol.PipeProtocol, func(s network.Stream) {
+		b.SetStreamHandler(protocol.PipeProtocol2, func(s network.Stream) {
 			_, _ = s.Write([]byte{1})
 			_, err := io.ReadFull(s, make([]byte, size))
 			received <- err
@@ -101,7 +101,7 @@ func TestRetiringKeepsDataInFlight(t *testing.T) {
 		})
 		var open []network.Stream
 		for range streams {
-			s, err := a.NewStream(t.Context(), b.ID(), protocol.PipeProtocol)
+			s, err := a.NewStream(t.Context(), b.ID(), protocol.PipeProtocol2)
 			if err == nil {
 				_, err = io.ReadFull(s, make([]byte, 1))
 			}
