@@ -251,8 +251,8 @@ func (cl *cluster) mayBePartitioned(now time.Time) bool {
 	return !cl.fewSince.IsZero() && now.Sub(cl.fewSince) < partitionWait
 }
 
-// A node of an earlier release cannot read a manifest of version protocol.ManifestCoordinated. Submission
-// fails while such a node stores data, but it may join later. For such a job it is then neither a
+// A node may be unable to read a job's manifest: one of level 1, for example, cannot read a call with a delay.
+// Submission fails while such a node stores data, but it may join later. For such a job it is then neither a
 // coordinator nor a worker, and the job's state says what that costs.
 
 // cannotRead reports whether a node's release is too old for the job.

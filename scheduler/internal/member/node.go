@@ -43,12 +43,14 @@ type Node struct {
 	// LacksKey means that the node is not known to have been passed the key of the job's variables. Outside a
 	// job's own view it is unset, because a node that meets the requirements can get the key.
 	LacksKey bool
-	// Outdated means that the node's release cannot read protocol.ManifestCoordinated.
+	// Outdated means that the node's release cannot read protocol.ManifestCoordinated. A mesh refuses such a
+	// node, so only a program that drives the scheduler by itself sets this field.
 	Outdated bool
 	// Portable means that the node is a laptop or the like, which may sleep or leave at any time. Any other node
 	// is stationary.
 	Portable bool
-	// RanksAlike means that the node's release ranks portable nodes like all others.
+	// RanksAlike means that the node's release ranks portable nodes like all others. As with Outdated, a
+	// mesh has no such node.
 	RanksAlike bool
 	// Trip is the round-trip time to the node, or 0 if it is unknown.
 	Trip time.Duration
@@ -147,13 +149,13 @@ func (n *Node) obstacle(needs protocol.Needs) (protocol.Lack, string) {
 			case protocol.LabelRankNetwork:
 				return protocol.LackOther, "it cannot give ranks a private network (allow user namespaces there, or submit with --host-network)"
 			case protocol.LabelAccess:
-				return protocol.LackOther, "it does not allow access to its tasks " + n.remedy("start it without --no-access, or see its log")
+				return protocol.LackOther, "it does not allow access to its tasks (start it without --no-access, or see its log)"
 			case protocol.LabelImages:
 				if n.hasOtherPlatformThanImages() {
 					return protocol.LackOther, "it cannot run images (they need Linux on amd64 or arm64)"
 				}
-				return protocol.LackOther, "it cannot run images " +
-					n.remedy("they need user namespaces and overlay mounts; meshnode doctor there says what is missing")
+				return protocol.LackOther, "it cannot run images (they need user namespaces and overlay mounts; " +
+					"meshnode doctor there says what is missing)"
 			}
 			if strings.HasPrefix(l, "os=") || strings.HasPrefix(l, "arch=") {
 				return protocol.LackLabel, fmt.Sprintf("it lacks the label %q (it is of another platform)", l)
@@ -200,21 +202,12 @@ func (n *Node) hasOtherPlatformThanImages() bool {
 	return isKnown && !isSupported
 }
 
-// remedy returns the advice for a feature that depends on the node's system. Every release with schedules
-// has those features, so only an earlier one needs an update.
-func (n *Node) remedy(forSystem string) string {
-	if !protocol.ByLabels(n.Has.Labels).Has(protocol.FeatureSchedules) {
-		return "(update it; if that is not enough, " + forSystem + ")"
-	}
-	return "(" + forSystem + ")"
-}
-
 // cannotMount returns the reason that the node cannot serve a task's mounts, or "".
 func (n *Node) cannotMount(needs *protocol.Needs) string {
 	switch {
 	case !slices.Contains(needs.Labels, protocol.LabelMounts):
 	case !slices.Contains(n.Has.Labels, protocol.LabelMounts):
-		return "it cannot mount the shared tree " + n.remedy("let its user open /dev/fuse and allow user namespaces; meshnode doctor there says which")
+		return "it cannot mount the shared tree (let its user open /dev/fuse and allow user namespaces; meshnode doctor there says which)"
 	case n.Guest:
 		return "it is in another region, which has its own shared tree"
 	case needs.WritesTree && n.NoSubmit:

@@ -77,7 +77,7 @@ func (s *Service) Add(ctx context.Context, path string, o api.PinOptions, progre
 	if err := s.group.Err(); err != nil {
 		return api.Added{}, err
 	}
-	pin, err := s.newPin(ctx, o)
+	pin, err := s.newPin(o)
 	if err != nil {
 		return api.Added{}, err
 	}

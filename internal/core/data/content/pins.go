@@ -28,7 +28,7 @@ func (s *Service) Pin(ctx context.Context, root protocol.CID, o api.PinOptions) 
 	if err := replica.CheckCID(root); err != nil {
 		return api.Pin{}, err
 	}
-	pin, err := s.newPin(ctx, o)
+	pin, err := s.newPin(o)
 	if err != nil {
 		return api.Pin{}, err
 	}
@@ -44,13 +44,11 @@ func (s *Service) Pin(ctx context.Context, root protocol.CID, o api.PinOptions) 
 }
 
 // newPin validates a user's options, and returns the pin without its content.
-func (s *Service) newPin(ctx context.Context, o api.PinOptions) (p pins.Pin, err error) {
+func (s *Service) newPin(o api.PinOptions) (p pins.Pin, err error) {
 	if p.Until, err = s.pinEnd(o.Keep); err != nil {
 		return p, err
 	}
-	if p.Copies, err = pins.Copies(o.Copies); err == nil && o.Spread {
-		err = s.CheckSpread(ctx)
-	}
+	p.Copies, err = pins.Copies(o.Copies)
 	return p, err
 }
 

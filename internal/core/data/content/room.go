@@ -8,11 +8,9 @@ import (
 	"io/fs"
 	"maps"
 	"path/filepath"
-	"strings"
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
-	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/base/quantity"
 	"github.com/meshnode/meshnode/protocol"
@@ -50,14 +48,6 @@ func measure(space map[peer.ID]protocol.StoreSpace, size int64, copies int, stor
 	return r
 }
 
-// CheckSpread fails with api.ErrInput if content cannot be spread, because of a member's release.
-func (s *Service) CheckSpread(ctx context.Context) error {
-	if old := s.cluster.WithoutSegments(ctx); len(old) > 0 {
-		return cause.WithDetail(api.ErrInput, "content can be spread only when all storing nodes support that; update or remove "+strings.Join(old, ", "))
-	}
-	return nil
-}
-
 // surelyFits reports whether the last load reports leave no doubt that content fits whole. That saves
 // asking the nodes.
 func (s *Service) surelyFits(size int64, copies int) bool {
@@ -93,7 +83,6 @@ func (u *Upload) arrange(ctx context.Context, size, stored int64) error {
 	if size-stored <= s.store.Space().Capacity && !u.prefersSpread(size) {
 		s.MakeRoom(ctx, size-stored)
 	}
-	unsupported := s.CheckSpread(ctx)
 	var trash map[peer.ID]int64 // that the nodes drop as the pieces arrive
 	for reclaimed := false; ; reclaimed = true {
 		r := measure(withFreed(s.cluster.Space(ctx), trash), size, u.copies, map[peer.ID]int64{self: stored})
@@ -102,13 +91,13 @@ func (u *Upload) arrange(ctx context.Context, size, stored int64) error {
 		fitsWhole := local && r.whole >= r.wanted
 		betterSpread := u.prefersSpread(size) || !fitsWhole
 		switch {
-		case unsupported == nil && fitsSpread && betterSpread:
+		case fitsSpread && betterSpread:
 			u.spread = true
 			return nil
 		case local && r.whole >= min(1, r.wanted):
 			return nil
 		case reclaimed:
-			return cmp.Or(ctx.Err(), noRoom(size, r, unsupported))
+			return cmp.Or(ctx.Err(), noRoom(size, r))
 		}
 		trash = s.replicas.Space.ReclaimSize(ctx, size, s.cluster.Alive()...)
 	}
@@ -130,20 +119,17 @@ func (u *Upload) prefersSpread(size int64) bool {
 }
 
 // noRoom returns the error for content that does not fit.
-func noRoom(size int64, r room, unsupported error) error {
+func noRoom(size int64, r room) error {
 	copies := "1 copy"
 	if r.wanted > 1 {
 		copies = fmt.Sprintf("%d copies on different nodes", r.wanted)
 	}
 	text := fmt.Sprintf("not enough space: storing %s with %s takes %s, and the storing nodes have %s free in all",
 		quantity.FormatBytes(size), copies, quantity.FormatBytes(size*int64(max(1, r.wanted))), quantity.FormatBytes(r.free))
-	if unsupported == nil && r.free >= size*int64(r.wanted) {
+	if r.free >= size*int64(r.wanted) {
 		text += fmt.Sprintf(", of which it could use %s", quantity.FormatBytes(r.usable))
 	}
-	switch {
-	case unsupported != nil:
-		text += "; it does not fit whole, and " + cause.Detail(unsupported)
-	case r.spread > 0:
+	if r.spread > 0 {
 		text += fmt.Sprintf("; it would fit with --copies %d", r.spread)
 	}
 	return cause.Mark(errors.New(text), storage.ErrFull)
@@ -176,8 +162,7 @@ func (u *Upload) Adopt(ctx context.Context, root protocol.CID) {
 	}
 	r := measure(s.cluster.Space(ctx), size, u.copies, stored)
 	fitsOnlySpread := r.whole < r.wanted && r.spread >= r.wanted
-	better := u.prefersSpread(size) || r.whole == 0 || fitsOnlySpread
-	u.spread = better && s.CheckSpread(ctx) == nil
+	u.spread = u.prefersSpread(size) || r.whole == 0 || fitsOnlySpread
 }
 
 // minSpreadResult is the size of the smallest result that is spread to save gathering it. Whole content is more

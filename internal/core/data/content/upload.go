@@ -74,7 +74,7 @@ func (u *Upload) Import(ctx context.Context, path string, size int64, progress f
 			case err == nil && !u.prefer && len(u.s.replicas.HoldersOf(ctx, imported.Root)) > 0:
 				u.spread = false
 				return imported, nil
-			case refusal != nil && (err != nil || u.s.CheckSpread(ctx) != nil):
+			case refusal != nil && err != nil:
 				return storage.Imported{}, refusal
 			}
 		}

@@ -124,11 +124,6 @@ func (t *Tree) Write(ctx context.Context, info api.FileInfo, r io.Reader, wait b
 			return info, err
 		}
 	}
-	if wait && info.Spread {
-		if err := t.cfg.Content.CheckSpread(ctx); err != nil {
-			return info, err
-		}
-	}
 	if wait && info.Base == nil && !info.New {
 		if _, err := t.beginSave(ctx, s); err != nil {
 			return info, pathError("write", info.Path, err)

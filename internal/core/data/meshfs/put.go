@@ -34,11 +34,6 @@ func (t *Tree) Put(ctx context.Context, local, name string, o api.PutOptions, pr
 	if err := t.cfg.MayWrite(); err != nil {
 		return api.Transferred{}, err
 	}
-	if o.Spread {
-		if err := t.cfg.Content.CheckSpread(ctx); err != nil {
-			return api.Transferred{}, err
-		}
-	}
 	if _, err = t.lookup(ctx, clean); err == nil && !o.Force {
 		err = fs.ErrExist
 	}

@@ -53,7 +53,7 @@ func (q inventoryRequest) Bounded() bool {
 type inventoryResponse struct {
 	protocol.Answerer
 	Held []bool `cbor:"2,keyasint,omitempty"`
-	// Verified confirms the request's Verify, which earlier releases ignore.
+	// Verified confirms the request's Verify.
 	Verified bool `cbor:"4,keyasint,omitempty"`
 }
 

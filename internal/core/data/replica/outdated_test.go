@@ -27,12 +27,15 @@ func (allReceipts) Vouched(_ context.Context, _ protocol.CID, results []protocol
 func TestResultsAvoidNodesThatCannotReadTheirJob(t *testing.T) {
 	clustertest.Run(t, func(t *testing.T) {
 		_, nodes := start(t, 3, func(n *node) {
+			has := protocol.Needs{Cores: 1}
 			if n.Index < 2 {
-				n.Cluster.Wire.Announce(protocol.FeatureCoordinated)
+				has.Labels = protocol.CurrentLevel.Labels()
 			}
+			n.Cluster.Offer(has)
 			replica.NewServer(n.Replicas, allReceipts{}, func() *protocol.Short { return nil }, func(context.Context) bool { return false })
 		})
 		writer := nodes[0]
+		writer.Cluster.Discover(t.Context())
 		holders := func(m *protocol.Manifest) (held []bool) {
 			doc, err := protocol.SignManifest(*m, writer.Cluster.Key())
 			must(t, err)
@@ -50,10 +53,9 @@ func TestResultsAvoidNodesThatCannotReadTheirJob(t *testing.T) {
 		if got := holders(m); slices.Contains(got, false) {
 			t.Errorf("the nodes hold the result of an ordinary job: %v", got)
 		}
-		m.Policy.Script = true
 		m.Schedule.Begin = m.Created.Add(time.Minute)
 		if got := holders(m); !slices.Equal(got, []bool{true, true, false}) {
-			t.Errorf("the nodes hold the result of a job with a start time: %v", got)
+			t.Errorf("the nodes hold the result of a call with a delay: %v", got)
 		}
 	})
 }

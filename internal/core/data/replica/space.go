@@ -100,14 +100,8 @@ func refusedCopy(err error) int64 {
 // Evict is like Reclaim for this node alone, for a write that goes on waiting. It rests if it is called often.
 func (s *Space) Evict(ctx context.Context) { s.evict(ctx) }
 
-// ReclaimAll is like Reclaim for all live nodes, when no write waits for the space. It leaves out earlier
-// releases, whose collections may remove the result of a task that has just ended.
-func (s *Space) ReclaimAll(ctx context.Context) {
-	isEarlier := func(id peer.ID) bool {
-		return id != s.cluster.ID() && !s.cluster.Wire.Has(id, protocol.FeatureSpace)
-	}
-	s.Reclaim(ctx, slices.DeleteFunc(slices.Clone(s.cluster.Alive()), isEarlier)...)
-}
+// ReclaimAll is like Reclaim for all live nodes, when no write waits for the space.
+func (s *Space) ReclaimAll(ctx context.Context) { s.Reclaim(ctx, s.cluster.Alive()...) }
 
 // ReclaimFor is like Reclaim, and also makes the nodes shed the copies of a job. They take turns, because
 // two that shed at once would both keep what they share.

@@ -12,7 +12,6 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/internal/base/fanout"
-	"github.com/meshnode/meshnode/internal/core/data/exchange"
 	"github.com/meshnode/meshnode/internal/core/net/rpc"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/scheduler"
@@ -214,9 +213,6 @@ func (v *verification) verifyOn(ctx context.Context, id peer.ID, roots []int) (f
 }
 
 // findDamaged returns the blocks of which a node has no intact copy. The job may be empty.
-//
-// An earlier release only looks the blocks up, so this node downloads and hashes them. After a mismatch,
-// the download makes the sender check too, and delete what is damaged.
 func (s *Service) findDamaged(ctx context.Context, id peer.ID, job protocol.CID, blocks []sizedBlock) (damaged []protocol.CID, err error) {
 	q := &inventoryRequest{Verify: true}
 	for _, b := range blocks {
@@ -230,11 +226,8 @@ func (s *Service) findDamaged(ctx context.Context, id peer.ID, job protocol.CID,
 		return nil, fmt.Errorf("it reported on %d of %d blocks", len(a.Held), len(blocks))
 	case a.Draining:
 		return nil, ErrDraining
-	}
-	if !a.Verified {
-		if a.Held, err = s.download(ctx, id, blocks); err != nil {
-			return nil, err
-		}
+	case !a.Verified:
+		return nil, errors.New("it did not verify the blocks")
 	}
 	for i, b := range blocks {
 		if !a.Held[i] {
@@ -242,26 +235,6 @@ func (s *Service) findDamaged(ctx context.Context, id peer.ID, job protocol.CID,
 		}
 	}
 	return damaged, nil
-}
-
-// download reports which blocks a node delivers intact, and stores none of them. It skips the small ones,
-// which the node has read from its database, under checksums, to confirm its copy.
-func (s *Service) download(ctx context.Context, id peer.ID, blocks []sizedBlock) ([]bool, error) {
-	var large []protocol.CID
-	for _, b := range blocks {
-		if !storage.IsSmall(int(b.size)) {
-			large = append(large, b.cid)
-		}
-	}
-	came, err := s.exchange.Pass(ctx, large, len(large)*protocol.MaxBlock, []peer.ID{id})
-	if err != nil && !errors.Is(err, exchange.ErrUnavailable) {
-		return nil, err
-	}
-	intact := make([]bool, len(blocks))
-	for i, b := range blocks {
-		intact[i] = storage.IsSmall(int(b.size)) || came[b.cid] != nil
-	}
-	return intact, nil
 }
 
 // verifyBlocks answers an inventory that has Verify set. A result that is inside its receipt needs no block.

@@ -8,34 +8,30 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/libp2p/go-libp2p/core/peer"
-
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/disk"
 	"github.com/meshnode/meshnode/protocol"
-	"github.com/meshnode/meshnode/scheduler"
 )
 
 // maxScript is the size of the largest accompanying file that is searched for the name of an input.
 const maxScript = 256 << 10
 
 // mayStartEarly reports whether a job may run before its commit. This node must be able to coordinate
-// it, and all others must know that it does. A job that may not repeat a task, or that is expected
-// to outlive the caller, gains too little to risk it.
+// it. A job that may not repeat a task, or that is expected to outlive the caller, gains too little to
+// risk it.
 func (s *Service) mayStartEarly(spec *api.JobSpec) bool {
 	outlivesCaller := !spec.Attached || spec.Kind().Traits().Standing || len(spec.After) > 0
 	hasImage := spec.Image != nil // each worker would fetch all of it from this node
 	if spec.Policy.Once || outlivesCaller || hasImage {
 		return false
 	}
-	return slices.Contains(s.Cluster.Storing(), s.Cluster.ID()) &&
-		!slices.ContainsFunc(s.Cluster.Others(s.Cluster.Alive()), func(id peer.ID) bool { return !s.Cluster.Wire.Has(id, protocol.FeatureEarlyJobs) })
+	return slices.Contains(s.Cluster.Storing(), s.Cluster.ID())
 }
 
 // decideStart sets m.Early, and b.relayed. The manifest must have all its roots.
 func (b *builder) decideStart(ctx context.Context, m *protocol.Manifest) {
 	isScript := m.Traits().Scripts
-	if !b.early || isScript && !scriptMayStartEarly(m, b.Cluster.Nodes()) {
+	if !b.early || isScript && !scriptMayStartEarly(m) {
 		return
 	}
 	if _, inline := b.Replicas.Inline(ctx, m.Closure()); inline { // the commit takes a few round trips
@@ -46,12 +42,10 @@ func (b *builder) decideStart(ctx context.Context, m *protocol.Manifest) {
 }
 
 // scriptMayStartEarly reports whether a job is one script that starts now, on one node. Such a job can finish without
-// its submitter as soon as it runs. Nodes of earlier releases would not copy its result, and would keep a laptop as
-// its coordinator.
-func scriptMayStartEarly(m *protocol.Manifest, nodes []scheduler.Node) bool {
+// its submitter as soon as it runs.
+func scriptMayStartEarly(m *protocol.Manifest) bool {
 	isSingle := m.Stages[0].Tasks == 1 && m.Ranks.Nodes == 0
-	isEarlier := func(n scheduler.Node) bool { return n.RanksAlike }
-	return isSingle && m.Schedule.Begin.IsZero() && !slices.ContainsFunc(nodes, isEarlier)
+	return isSingle && m.Schedule.Begin.IsZero()
 }
 
 // readsInPlace reports whether an early job can read a local file without a copy of its own. It cannot

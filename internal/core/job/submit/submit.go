@@ -203,15 +203,12 @@ func isIsolated(c *cluster.Cluster) bool {
 }
 
 // noCapableNode returns an api.ErrNoCapableNode if a coordinator refused a job because no node can run
-// it. Coordinators of earlier releases say so only in the text of their error. The answer may be nil.
+// it. The answer may be nil.
 func noCapableNode(a *protocol.SubmitAnswer) error {
-	if a == nil {
+	if a == nil || !a.NoCapableNode {
 		return nil
 	}
-	why, worded := strings.CutPrefix(a.Error, api.ErrNoCapableNode.Error()+": ")
-	if !a.NoCapableNode && !worded {
-		return nil
-	}
+	why := strings.TrimPrefix(a.Error, api.ErrNoCapableNode.Error()+": ")
 	err := fmt.Errorf("%w: %s", api.ErrNoCapableNode, why)
 	if a.Unmet == nil {
 		return err

@@ -151,7 +151,6 @@ func (c *Cluster) Node(m view.Member) scheduler.Node {
 		ID: m.ID, Boot: m.Boot, Slots: m.Slots, Load: m.Load.Running + m.Load.Queued, Has: has,
 		Draining: m.Draining, Paused: m.Paused, Trip: c.RoundTrip(m.ID), Rate: c.cfg.Rate(m.ID), Capacity: c.spaceOf(m.ID).Capacity,
 		NoWork: !c.HasRole(m.ID, protocol.RoleWork), NoStore: !c.HasRole(m.ID, protocol.RoleStore),
-		NoSubmit: !c.HasRole(m.ID, protocol.RoleSubmit), Outdated: c.outdated(m.ID),
-		Portable: c.Portable(m.ID), RanksAlike: c.ranksAlike(m.ID),
+		NoSubmit: !c.HasRole(m.ID, protocol.RoleSubmit), Portable: c.Portable(m.ID),
 	}
 }

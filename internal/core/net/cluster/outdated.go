@@ -16,20 +16,14 @@ import (
 // maxOutdatedNamed bounds the members that an error names.
 const maxOutdatedNamed = 5
 
-// outdated reports whether a member is known to run a release that cannot read protocol.ManifestCoordinated.
-// That is known from the first connection on, which a coordinator makes to all its fellows.
-func (c *Cluster) outdated(id peer.ID) bool {
-	identified := id != c.ID() && c.Wire.Identified(id)
-	return identified && !c.Wire.Has(id, protocol.FeatureCoordinated)
-}
-
-// Readers returns those of some members whose release can read a manifest.
+// Readers returns the given members whose release can read a manifest. All can, except that level 1 cannot read
+// that of a call with a delay.
 func (c *Cluster) Readers(m *protocol.Manifest, ids []peer.ID) []peer.ID {
-	if !m.Coordinated() {
+	if !m.Delayed() {
 		return ids
 	}
 	unable := c.nonReaders(m)
-	return slices.DeleteFunc(slices.Clone(ids), func(id peer.ID) bool { return c.outdated(id) || unable[id] != "" })
+	return slices.DeleteFunc(slices.Clone(ids), func(id peer.ID) bool { return unable[id] != "" })
 }
 
 // nonReaders returns the names of the members that are known not to read a manifest.
@@ -45,15 +39,12 @@ func (c *Cluster) nonReaders(m *protocol.Manifest) map[peer.ID]string {
 
 // CheckReaders fails with api.ErrOldMembers if a live storing member cannot read a manifest.
 func (c *Cluster) CheckReaders(ctx context.Context, m *protocol.Manifest) error {
-	if !m.Coordinated() {
+	if !m.Delayed() {
 		return nil
 	}
 	storing := c.Storing()
-	unknown := slices.DeleteFunc(c.Others(storing), func(id peer.ID) bool { return c.Wire.Has(id, protocol.FeatureCoordinated) })
-	c.Probe(ctx, unknown, DiscoverWait)
-	if m.Delayed() { // only its labels tell a member's level
-		c.Discover(ctx)
-	}
+	c.Probe(ctx, slices.DeleteFunc(c.Others(storing), c.Wire.Identified), DiscoverWait)
+	c.Discover(ctx) // only its labels tell a member's level
 
 	var names []string
 	for id, name := range c.nonReaders(m) {
@@ -65,10 +56,6 @@ func (c *Cluster) CheckReaders(ctx context.Context, m *protocol.Manifest) error 
 		return nil
 	}
 	slices.Sort(names)
-	what := "a job with start times, replicas, several nodes, --after-any or --after-failure"
-	if m.Delayed() {
-		what = "a call with a delay"
-	}
-	return fmt.Errorf("%w (%s), which cannot coordinate %s; update meshnode there and restart it, or stop that node",
-		api.ErrOldMembers, quantity.JoinUpTo(names, ", ", maxOutdatedNamed), what)
+	return fmt.Errorf("%w (%s), which cannot coordinate a call with a delay; update meshnode there and restart it, or stop that node",
+		api.ErrOldMembers, quantity.JoinUpTo(names, ", ", maxOutdatedNamed))
 }

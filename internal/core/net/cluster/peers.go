@@ -120,8 +120,6 @@ func (c *Cluster) peer(m view.Member) api.Peer {
 		Draining: m.Draining && m.State != view.StateLeft && m.State != view.StateDead,
 	}
 	p.Person = c.People().Owner(m.ID).Person
-	stores := !m.Draining && c.HasRole(m.ID, protocol.RoleStore)
-	p.Outdated = p.Live() && stores && c.outdated(m.ID)
 	if m.Paused {
 		p.Slots, p.Paused = has.Cores, m.State != view.StateLeft && m.State != view.StateDead
 	}

@@ -15,22 +15,8 @@ import (
 // member need not be online.
 func (c *Cluster) Portable(id peer.ID) bool { return c.Marks().Portables()[id] }
 
-// PortableCoordinators returns the nodes that rank last as coordinators. There are none while a live member
-// of this region ranks all nodes alike, because it sends its heartbeats by that ranking. The caller must not
-// change the set.
-func (c *Cluster) PortableCoordinators() scheduler.Portables {
-	portables := c.Marks().Portables()
-	if len(portables) == 0 || slices.ContainsFunc(c.Alive(), c.ranksAlike) {
-		return nil
-	}
-	return portables
-}
-
-// ranksAlike reports whether a member is known to run a release that ranks portable nodes like all others.
-func (c *Cluster) ranksAlike(id peer.ID) bool {
-	has, known := c.readsMarks(id)
-	return known && !has
-}
+// PortableCoordinators returns the nodes that rank last as coordinators. The caller must not change the set.
+func (c *Cluster) PortableCoordinators() scheduler.Portables { return c.Marks().Portables() }
 
 // readsMarks reports whether a member's release knows of portable nodes, or did when it was last online.
 // Known is false if this node has no evidence either way.
@@ -87,6 +73,6 @@ func (c *Cluster) offlineNode(m view.Member) (_ scheduler.Node, known bool) {
 	return scheduler.Node{
 		ID: m.ID, Slots: has.Cores, Has: has, Offline: true, Silent: m.State != view.StateAway && !c.Exited(m.ID),
 		NoWork: !c.HasRole(m.ID, protocol.RoleWork), NoStore: !c.HasRole(m.ID, protocol.RoleStore),
-		NoSubmit: !c.HasRole(m.ID, protocol.RoleSubmit), Portable: c.Portable(m.ID), RanksAlike: c.ranksAlike(m.ID),
+		NoSubmit: !c.HasRole(m.ID, protocol.RoleSubmit), Portable: c.Portable(m.ID),
 	}, known
 }

@@ -13,23 +13,18 @@ import (
 	"github.com/meshnode/meshnode/protocol"
 )
 
-func TestLiveMemberWithoutMarksSuspendsCoordinatorRanking(t *testing.T) {
+func TestPortableMembersRankLastAsCoordinators(t *testing.T) {
 	clustertest.Run(t, func(t *testing.T) {
-		mesh := clustertest.New(t, clustertest.Config{Members: 3, Portable: map[int]bool{1: true}, Unaware: map[int]bool{2: true}})
-		time.Sleep(time.Second) // the members identify each other
+		mesh := clustertest.New(t, clustertest.Config{Members: 3, Portable: map[int]bool{1: true}})
+		time.Sleep(time.Second) // the members exchange their marks
 		c := mesh.Member(0).Cluster
 		for _, n := range c.Nodes() {
-			if n.Portable != (n.ID == mesh.ID(1)) || n.RanksAlike != (n.ID == mesh.ID(2)) {
-				t.Errorf("%s: portable %v, ranks alike %v", n.Has.Name, n.Portable, n.RanksAlike)
+			if n.Portable != (n.ID == mesh.ID(1)) {
+				t.Errorf("%s: portable %v", n.Has.Name, n.Portable)
 			}
 		}
-		if got := c.PortableCoordinators(); got != nil {
-			t.Errorf("these rank last: %v", got)
-		}
-
-		mesh.Kill(2)
 		if got := c.PortableCoordinators(); len(got) != 1 || !got[mesh.ID(1)] {
-			t.Errorf("without the unaware member, these rank last: %v", got)
+			t.Errorf("these rank last: %v", got)
 		}
 	})
 }

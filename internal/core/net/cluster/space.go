@@ -20,8 +20,8 @@ const stationaryWait = 30 * time.Second
 
 // space is what a member last reported about its store.
 type space struct {
-	protocol.StoreSpace // zero if its release does not report it
-	boot                uint64
+	protocol.StoreSpace
+	boot uint64
 }
 
 func (c *Cluster) observeSpace(id peer.ID, a *protocol.HeldAnswer) {
@@ -36,7 +36,7 @@ func (c *Cluster) spaceOf(id peer.ID) space {
 }
 
 // Space asks the storing members for their free space. For one that does not respond, it returns the last
-// report. For one of an earlier release, only Free is set.
+// report. For one that has never responded, only Free is set.
 func (c *Cluster) Space(ctx context.Context) map[peer.ID]protocol.StoreSpace {
 	c.Probe(ctx, c.Storing(), rpc.CallWait)
 	out := map[peer.ID]protocol.StoreSpace{}
@@ -113,26 +113,6 @@ func (c *Cluster) SilentStationary(capacities scheduler.Capacities) []peer.ID {
 		return nil
 	}
 	return stationary
-}
-
-// WithoutSegments returns the names of the storing members whose release cannot keep segments. That
-// includes the offline ones that this node has met.
-func (c *Cluster) WithoutSegments(ctx context.Context) (names []string) {
-	capacities := c.Capacities(ctx)
-	for _, m := range slices.Concat(c.Members(), c.Away()) {
-		capacity, live := capacities[m.ID]
-		_, reported := c.spaces.Load(m.ID)
-		last, met := c.known.get(m.ID)
-		old := met && !last.Segments
-		if live {
-			old = reported && capacity == 0
-		}
-		if old && c.HasRole(m.ID, protocol.RoleStore) {
-			names = append(names, m.Name)
-		}
-	}
-	slices.Sort(names)
-	return names
 }
 
 // keepsSegments reports whether a member's release can keep segments, or could when it was last online.

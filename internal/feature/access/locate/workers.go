@@ -53,7 +53,7 @@ func (f *Finder) respondingNodes(st api.JobStatus) []peer.ID {
 	return nodes
 }
 
-// ask sends sshserver.Call to nodes. The response of one that is silent, or runs an earlier release, is nil.
+// ask sends sshserver.Call to nodes. The response of one that is silent, or is lite, is nil.
 func (f *Finder) ask(ctx context.Context, nodes []peer.ID, q sshserver.Request) []*sshserver.Response {
 	responses := make([]*sshserver.Response, len(nodes))
 	fanout.Each(len(nodes), nodes, func(i int, id peer.ID) {
@@ -67,7 +67,7 @@ func (f *Finder) ask(ctx context.Context, nodes []peer.ID, q sshserver.Request) 
 	return responses
 }
 
-// lacksAccess reports whether a node is lite, or of an early release. It would count a call about scripts as malformed.
+// lacksAccess reports whether a node is lite. It would count a call about scripts as malformed.
 func (f *Finder) lacksAccess(id peer.ID) bool {
 	return id != f.Cluster.ID() && f.Cluster.Connected(id) && !f.Cluster.Wire.Has(id, protocol.FeatureAccess)
 }

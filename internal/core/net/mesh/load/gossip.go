@@ -260,7 +260,8 @@ func (g *Gossip) Run(ctx context.Context) {
 	}
 }
 
-// forgetsReports reports whether a member may run a release in which every report expires.
+// forgetsReports reports whether a member may be without a lasting report. One whose protocols are unknown has
+// no connection to this node, so its restart would not cause a call of Repeat.
 func (g *Gossip) forgetsReports(p peer.ID) bool {
 	return p != g.cfg.Self && !protocol.ByProtocols(g.host.Peerstore(), p).Has(protocol.FeatureLastingLoad)
 }

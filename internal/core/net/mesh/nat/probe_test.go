@@ -5,7 +5,6 @@ import (
 	"log/slog"
 	"slices"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -143,14 +142,13 @@ func FuzzDialBackMessages(f *testing.F) {
 	})
 }
 
-// TestRelaysServeMembersOnly checks a relay with libp2p's own client, which release 38942461 uses. A
-// circuit needs no reservation, but both ends must be members.
+// TestRelaysServeMembersOnly checks a relay with libp2p's own client. A circuit needs no
+// reservation, but both ends must be members.
 func TestRelaysServeMembersOnly(t *testing.T) {
 	meshtest.Simulate(t, func(t *testing.T, sim *meshtest.Net) {
 		middle, a, b, stranger := sim.NewHost(), sim.NewHost(), sim.NewHost(), sim.NewHost()
-		var hidden atomic.Bool
 		server := relay.NewServer(relay.ServerConfig{
-			Host: middle, IsMember: func(p peer.ID) bool { return p != stranger.ID() }, IsHidden: hidden.Load,
+			Host: middle, IsMember: func(p peer.ID) bool { return p != stranger.ID() },
 		})
 		defer server.Close()
 		for _, h := range []host.Host{a, b, stranger} {
@@ -168,10 +166,6 @@ func TestRelaysServeMembersOnly(t *testing.T) {
 		}
 		if !connects(a, b) || !reserves(a) || !server.InUse() {
 			t.Error("members are not served")
-		}
-		hidden.Store(true)
-		if reserves(b) {
-			t.Error("a hidden relay accepts a reservation of the earlier release")
 		}
 	})
 }

@@ -28,7 +28,7 @@ const (
 	maxRelays = 3
 	// relayAddrs bounds the addresses of one relay.
 	relayAddrs = 2
-	// renewInterval is well below the day for which a relay of release 38942461 keeps a reservation.
+	// renewInterval is how often a reservation is repeated.
 	renewInterval  = 6 * time.Hour
 	reserveTimeout = 10 * time.Second
 	// reserveRetry is the delay before a relay is asked again after a failure.
@@ -36,7 +36,7 @@ const (
 )
 
 // relays manages the relays that this node advertises. A member that shares no neighbor with this node
-// finds it through them, and so does one of release 38942461, which cannot ask its neighbors.
+// finds it through them.
 type relays struct {
 	host     host.Host
 	addrsOf  func(peer.ID) []ma.Multiaddr

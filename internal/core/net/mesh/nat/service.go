@@ -117,7 +117,7 @@ func New(cfg Config) *Service {
 	n.upgrader = &connUpgrader{host: cfg.Host, addrsOf: cfg.AddrsOf, log: cfg.Logger}
 	n.retirer = &retirer{net: cfg.Host.Network(), log: cfg.Logger}
 	if cfg.Relay {
-		n.server = relay.NewServer(relay.ServerConfig{Host: cfg.Host, IsMember: cfg.IsMember, IsHidden: n.isHidden})
+		n.server = relay.NewServer(relay.ServerConfig{Host: cfg.Host, IsMember: cfg.IsMember})
 	}
 	if cfg.Traversal && cfg.Relay {
 		n.punch = newPuncher(cfg.Host, cfg.Spares, n.externalAddrs)
@@ -189,14 +189,6 @@ func (n *Service) maxProbeInterval() time.Duration {
 		return minProbeInterval // the next probe decides
 	}
 	return publicProbeInterval
-}
-
-// isHidden reports whether members have tried to dial this node, and have found no way in from
-// outside.
-func (n *Service) isHidden() bool {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	return n.state == ReachPrivate && len(n.blocked) > 0
 }
 
 // isOutside reports whether the member at the other end of c is beyond this node's NAT or region.

@@ -56,17 +56,13 @@ type offer struct {
 	detour int
 }
 
-// requestOffer asks a connected member whether it reaches the target. A relay of release 38942461
-// cannot be asked, so it is taken at the word of the target that advertises it.
+// requestOffer asks a connected member whether it reaches the target.
 func requestOffer(ctx context.Context, h host.Host, relay, target peer.ID, timeout time.Duration) offer {
 	conn := link.ShortestConn(h.Network(), relay)
 	if conn == nil {
 		return offer{relay: relay}
 	}
 	near := len(link.RelaysOf(conn.RemoteMultiaddr()))
-	if !protocol.ByProtocols(h.Peerstore(), relay).Has(protocol.FeatureRoutes) {
-		return offer{relay: relay, connected: near == 0}
-	}
 	var response routeResponse
 	err := link.Exchange(ctx, h, relay, protocol.RouteProtocol, timeout, func(s network.Stream) error {
 		return link.Ask(s, routeRequest{Target: []byte(target)}, &response)

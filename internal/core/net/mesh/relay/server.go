@@ -56,8 +56,6 @@ type ServerConfig struct {
 	Host host.Host
 	// IsMember reports whether a peer has a valid certificate.
 	IsMember func(peer.ID) bool
-	// IsHidden reports whether members have failed to dial this node at any of its addresses.
-	IsHidden func() bool
 }
 
 // NewServer registers the stream handlers. The caller must call Close.
@@ -122,15 +120,9 @@ func refuse(stream network.Stream, status pb.Status) {
 	_ = stream.Close()
 }
 
-// reserve lets a member advertise this node as its relay. A node of release 38942461 advertises the
-// first three relays that agree, and is dialed only through those by its own kind. A hidden node must
-// therefore not agree.
+// reserve lets a member advertise this node as its relay.
 func (s *Server) reserve(stream network.Stream) {
 	conn := stream.Conn()
-	if s.cfg.IsHidden() && !protocol.ByProtocols(s.cfg.Host.Peerstore(), conn.RemotePeer()).Has(protocol.FeatureRoutes) {
-		refuse(stream, pb.Status_RESERVATION_REFUSED)
-		return
-	}
 	s.mu.Lock()
 	s.dropVoidReservations()
 	s.reserved[conn.RemotePeer()] = conn
