@@ -16,15 +16,16 @@ import (
 const (
 	// maxReadPages bounds the pages that one Read requests, whatever a member claims to have.
 	maxReadPages = 2000
-	// firstPage is the size of the first page of a list. It often holds all new jobs.
+	// firstPage is the size of the first page of a list.
 	firstPage = 16
-	// maxPolled bounds the open jobs for which one Read asks a member of an earlier release.
-	maxPolled = 64
 	// pageWait is the timeout for a full page, which may cross a slow link.
 	pageWait = 10 * time.Second
 )
 
-var errEndlessList = errors.New("the member's list of jobs does not end")
+var (
+	errEndlessList = errors.New("the member's list of jobs does not end")
+	errNoCursor    = errors.New("the member's list of changes has no cursor")
+)
 
 // ChangeReader follows the jobs of one member, by its changeLog. It compares no clocks. It is not safe for
 // concurrent use.
@@ -34,11 +35,6 @@ type ChangeReader struct {
 
 	cluster *cluster.Cluster
 	member  peer.ID
-
-	// An earlier release has no log. The reader then finds new jobs in its list, and polls the open ones.
-	known map[protocol.CID]progress
-	open  []protocol.CID // the next to be polled first
-	total int            // the length of the list when it was last read
 }
 
 // ReadChanges returns a reader for a member's changes after a cursor. With the zero cursor, it begins with all jobs.
@@ -61,15 +57,13 @@ func (r *ChangeReader) Read(ctx context.Context, each ChangeFunc) error {
 			return err
 		}
 		if a.Changes == nil {
-			return r.readWithoutLog(ctx, a, each)
+			return errNoCursor
 		}
-		r.known, r.open = nil, nil
 
-		report := func(page *protocol.JobsAnswer) bool {
+		report := func(page *protocol.JobsAnswer) {
 			for _, st := range page.Jobs {
 				each(st, page.Clock)
 			}
-			return true
 		}
 		report(a)
 		if a.Changes.Reset {
@@ -89,8 +83,8 @@ func (r *ChangeReader) ask(ctx context.Context, q *protocol.JobList) (*protocol.
 	return rpc.Ask(ctx, r.cluster.Wire, r.member, protocol.JobsCall, q, pageWait)
 }
 
-// list passes the pages of the member's jobs to visit, newest first, until it returns false.
-func (r *ChangeReader) list(ctx context.Context, visit func(*protocol.JobsAnswer) bool) error {
+// list passes the pages of the member's jobs to visit, newest first.
+func (r *ChangeReader) list(ctx context.Context, visit func(*protocol.JobsAnswer)) error {
 	q := protocol.JobList{Limit: firstPage}
 	older := 0 // the jobs behind the previous page
 	for range maxReadPages {
@@ -102,74 +96,13 @@ func (r *ChangeReader) list(ctx context.Context, visit func(*protocol.JobsAnswer
 			q.From, older = max(0, q.From-expired), 0
 			continue
 		}
-		if !visit(a) || a.More == 0 {
+		visit(a)
+		if a.More == 0 {
 			return nil
 		}
 		q, older = protocol.JobList{From: q.From + len(a.Jobs)}, a.More
 	}
 	return errEndlessList
-}
-
-// readWithoutLog is Read for an earlier release, which has answered with its newest job.
-func (r *ChangeReader) readWithoutLog(ctx context.Context, head *protocol.JobsAnswer, each ChangeFunc) error {
-	total := len(head.Jobs) + head.More
-	mostHaveExpired := len(r.known) > 2*total+firstPage
-	if r.known == nil || mostHaveExpired {
-		r.known, r.open, r.total = map[protocol.CID]progress{}, nil, 0
-	}
-
-	// A job from a node with a slow clock is not among the newest, so the search goes on until the count adds up.
-	wanted := len(r.known) + total - r.total
-	seeksMore := func(page *protocol.JobsAnswer) bool {
-		lastIsNew := false
-		for _, st := range page.Jobs {
-			lastIsNew = r.note(st, page.Clock, each)
-		}
-		return lastIsNew || len(r.known) < wanted
-	}
-	if seeksMore(head) {
-		if err := r.list(ctx, seeksMore); err != nil {
-			r.total = 0 // the next search reads the whole list
-			return err
-		}
-	}
-	r.total = total
-	return r.pollOpen(ctx, each)
-}
-
-// note reports a job if it has changed, and returns whether it was unknown.
-func (r *ChangeReader) note(st protocol.JobState, clock time.Time, each ChangeFunc) (isNew bool) {
-	was, known := r.known[st.Job]
-	now := progressOf(&st)
-	r.known[st.Job] = now
-	if !known && !now.ended {
-		r.open = append(r.open, st.Job)
-	}
-	if !known || now != was {
-		each(st, clock)
-	}
-	return !known
-}
-
-// pollOpen asks for the open jobs whose turn it is.
-func (r *ChangeReader) pollOpen(ctx context.Context, each ChangeFunc) error {
-	for range min(len(r.open), maxPolled) {
-		job := r.open[0]
-		a, err := rpc.Ask(ctx, r.cluster.Wire, r.member, protocol.StatusCall, &protocol.JobRef{Job: job}, rpc.CallWait)
-		if err != nil {
-			return err
-		}
-		r.open = r.open[1:]
-		if a.Status == nil || a.Status.Job != job {
-			delete(r.known, job)
-			continue
-		}
-		r.note(*a.Status, a.Clock, each)
-		if !a.Status.State.Ended() {
-			r.open = append(r.open, job)
-		}
-	}
-	return nil
 }
 
 // Forgotten returns those of up to protocol.MaxEndedJobs jobs that no live member of this region knows. It

@@ -12,8 +12,7 @@ import (
 const (
 	// maxListed bounds the jobs of one list, so that it fits in a reply of the local API.
 	maxListed = 40_000
-	// maxListPages bounds the pages that are requested from each node. One that cannot filter is thus searched to
-	// about its 100,000th job.
+	// maxListPages bounds the pages that are requested from each node.
 	maxListPages = 200
 )
 
@@ -35,12 +34,10 @@ type jobSource struct {
 	ask func(protocol.JobList) (answers []*protocol.JobsAnswer, asked int)
 
 	horizon *protocol.JobCursor
-	offset  int // for the nodes of earlier releases, which know neither filters nor cursors
 	done    bool
 
-	filters bool // some node has applied the filter
-	silent  int  // the most nodes that did not answer one request
-	total   int  // the most selected jobs that one node has announced
+	silent int // the most nodes that did not answer one request
+	total  int // the most selected jobs that one node has announced
 }
 
 func (s *jobSource) request(q protocol.JobList) []*protocol.JobsAnswer {
@@ -54,27 +51,16 @@ func (s *jobSource) next(filter protocol.JobFilter, size int) []*protocol.JobsAn
 	if s.done {
 		return nil
 	}
-	answers := s.request(protocol.JobList{Filter: &filter, Limit: size, From: s.offset, After: s.horizon})
+	answers := s.request(protocol.JobList{Filter: &filter, Limit: size, After: s.horizon})
 
 	var ends []protocol.JobCursor // of the pages after which more jobs follow
-	var steps []int
 	for _, a := range answers {
-		if a.Filtered {
-			s.filters = true
-			s.total = max(s.total, len(a.Jobs)+a.More)
-		}
-		if len(a.Jobs) == 0 || a.More == 0 {
-			continue
-		}
-		ends = append(ends, cursorOf(&a.Jobs[len(a.Jobs)-1]))
-		if !a.Filtered {
-			steps = append(steps, len(a.Jobs))
+		s.total = max(s.total, len(a.Jobs)+a.More)
+		if len(a.Jobs) > 0 && a.More > 0 {
+			ends = append(ends, cursorOf(&a.Jobs[len(a.Jobs)-1]))
 		}
 	}
 
-	if len(steps) > 0 {
-		s.offset += slices.Min(steps)
-	}
 	if len(ends) == 0 {
 		s.done = true
 	} else if end := slices.MinFunc(ends, protocol.JobCursor.Compare); s.horizon == nil || end.Compare(*s.horizon) > 0 {
@@ -85,11 +71,7 @@ func (s *jobSource) next(filter protocol.JobFilter, size int) []*protocol.JobsAn
 
 // dissent returns the views that the filter hides of the jobs in filter.Dissent.
 func (s *jobSource) dissent(filter protocol.JobFilter) (answers []*protocol.JobsAnswer) {
-	rest := jobSource{done: !s.filters}
-	rest.ask = func(q protocol.JobList) ([]*protocol.JobsAnswer, int) {
-		hidesNothing := func(a *protocol.JobsAnswer) bool { return !a.Filtered }
-		return slices.DeleteFunc(s.request(q), hidesNothing), 0
-	}
+	rest := jobSource{ask: func(q protocol.JobList) ([]*protocol.JobsAnswer, int) { return s.request(q), 0 }}
 	for page := 0; !rest.done && page < maxListPages; page++ {
 		answers = append(answers, rest.next(filter, len(filter.Dissent))...)
 	}

@@ -26,13 +26,10 @@ func (l countingLocal) List(ctx context.Context, q *protocol.JobList) ([]protoco
 	return page, more
 }
 
-// answer returns a node's page. A node of an earlier release knows only offsets.
-func (l fakeLocal) answer(q protocol.JobList, isEarlier bool) *protocol.JobsAnswer {
-	if isEarlier {
-		q = protocol.JobList{From: q.From, Limit: q.Limit}
-	}
+// answer returns a node's page.
+func (l fakeLocal) answer(q protocol.JobList) *protocol.JobsAnswer {
 	page, more := l.List(context.Background(), &q)
-	return &protocol.JobsAnswer{Jobs: page, More: more, Filtered: !isEarlier}
+	return &protocol.JobsAnswer{Jobs: page, More: more, Filtered: true}
 }
 
 // staleAndCurrent returns the jobs of two nodes. The first has missed the ends of all but the 3 oldest jobs.
@@ -40,26 +37,24 @@ func staleAndCurrent() (stale, current fakeLocal) {
 	return numbered(0, 1200, 1, protocol.StateRunning, ""), numbered(3, 1300, 1, protocol.StateFailed, "")
 }
 
-func TestFiltersApplyToMergedViewsOfAnyRelease(t *testing.T) {
+func TestFiltersApplyToMergedViews(t *testing.T) {
 	stale, current := staleAndCurrent()
-	for earlier := range 4 { // a bit for each node
-		for _, c := range []struct {
-			query        api.JobQuery
-			count, first int
-		}{
-			{api.JobQuery{States: []string{"running"}, Limit: 5}, 3, 2},
-			{api.JobQuery{States: []string{"failed"}}, 1297, 1299},
-			{api.JobQuery{Since: time.Unix(1000+1290, 0), Limit: 20}, 10 + 3, 1299},
-		} {
-			q, err := jobquery.Parse(c.query)
-			jobtest.Must(t, err)
-			ask := func(q protocol.JobList) ([]*protocol.JobsAnswer, int) {
-				return []*protocol.JobsAnswer{stale.answer(q, earlier&1 != 0), current.answer(q, earlier&2 != 0)}, 2
-			}
-			s := &scan{query: q, sources: []*jobSource{{ask: ask}}}
-			if !s.run() || s.total() != c.count || s.found.sorted()[0].Job != jobtest.JobID(c.first) {
-				t.Errorf("%+v with earlier releases %02b: got %d jobs, want %d", c.query, earlier, s.total(), c.count)
-			}
+	for _, c := range []struct {
+		query        api.JobQuery
+		count, first int
+	}{
+		{api.JobQuery{States: []string{"running"}, Limit: 5}, 3, 2},
+		{api.JobQuery{States: []string{"failed"}}, 1297, 1299},
+		{api.JobQuery{Since: time.Unix(1000+1290, 0), Limit: 20}, 10 + 3, 1299},
+	} {
+		q, err := jobquery.Parse(c.query)
+		jobtest.Must(t, err)
+		ask := func(q protocol.JobList) ([]*protocol.JobsAnswer, int) {
+			return []*protocol.JobsAnswer{stale.answer(q), current.answer(q)}, 2
+		}
+		s := &scan{query: q, sources: []*jobSource{{ask: ask}}}
+		if !s.run() || s.total() != c.count || s.found.sorted()[0].Job != jobtest.JobID(c.first) {
+			t.Errorf("%+v: got %d jobs, want %d", c.query, s.total(), c.count)
 		}
 	}
 }
@@ -80,7 +75,7 @@ func TestAnotherRegionCorrectsAStaleView(t *testing.T) {
 func TestJobThatEndsBetweenPagesHidesNoOther(t *testing.T) {
 	jobs := numbered(0, protocol.MaxJobsListed+2, 1, protocol.StateRunning, "")
 	ask := func(q protocol.JobList) ([]*protocol.JobsAnswer, int) {
-		a := jobs.answer(q, false)
+		a := jobs.answer(q)
 		jobs[0].State = protocol.StateFinal
 		return []*protocol.JobsAnswer{a}, 1
 	}
@@ -93,7 +88,7 @@ func TestJobThatEndsBetweenPagesHidesNoOther(t *testing.T) {
 func TestEndlessListIsCut(t *testing.T) {
 	jobs := numbered(0, 3, 1, protocol.StateRunning, "")
 	ask := func(q protocol.JobList) ([]*protocol.JobsAnswer, int) {
-		return []*protocol.JobsAnswer{jobs.answer(q, false), {Jobs: jobs[:1], More: 1}}, 3
+		return []*protocol.JobsAnswer{jobs.answer(q), {Jobs: jobs[:1], More: 1}}, 3
 	}
 	s := &scan{sources: []*jobSource{{ask: ask}}}
 	if complete := s.run(); complete || s.live != len(jobs) || s.sources[0].silent != 1 {
