@@ -26,7 +26,6 @@ type Node struct {
 	Memory      int64
 	Suits       bool // it could run the task that was asked about
 	Away        bool // it would not take a task now
-	Outdated    bool // see api.Peer
 }
 
 // Members asks the local node which members can run a task, and returns all members.
@@ -37,13 +36,7 @@ func NodeOf(c api.PeerCandidate) Node {
 	p := c.Peer
 	n := Node{Name: p.Name, Slots: p.Slots, GPUs: len(p.GPUs), Memory: p.Memory, Suits: c.Obstacle.Passes()}
 	n.Away = p.State != api.Alive || p.Draining || p.Paused
-	n.Outdated = IsOutdated(p)
 	return n
-}
-
-// IsOutdated is like api.Peer.Outdated, but also recognizes a local node of such a release, which marks no peer.
-func IsOutdated(p api.Peer) bool {
-	return p.Outdated || p.Self && !protocol.ByLabels(p.Capabilities).Has(protocol.FeatureSchedules)
 }
 
 // suitable returns the members that could run a task.

@@ -33,7 +33,6 @@ type request struct {
 	timeout          time.Duration
 	after            []Dependency
 	begin            string
-	outdated         bool // a member's release rules out start times and further conditions
 	export           jobenv.Export
 	stdout, stderr   string // patterns of file names
 	listed, excluded []string

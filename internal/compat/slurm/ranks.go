@@ -58,9 +58,8 @@ func (a allocation) shortfall(want any, resource string, got any) string {
 	return fmt.Sprintf("the script asks for %v %s, but gets %v, because no node that suits it has more", want, resource, got)
 }
 
-// spread gives a job as many of the nodes that it asks for as the mesh has. A job on one node has no ranks, and so
-// runs on nodes of any release.
-func (t *Translation) spread(r *request, o *script.Options, nodes []Node, members Members) (allocation, error) {
+// spread gives a job as many of the nodes that it asks for as the mesh has. A job on one node has no ranks.
+func (t *Translation) spread(r *request, o *script.Options, members Members) (allocation, error) {
 	need := o.Spec.Require
 	suitable, err := members.suitable(api.CandidateQuery{Require: protocol.Require{Nodes: need.Nodes, Labels: need.Labels}})
 	single := allocation{nodes: 1, each: r, candidates: suitable}
@@ -77,9 +76,7 @@ func (t *Translation) spread(r *request, o *script.Options, nodes []Node, member
 		count--
 	}
 	reason := "no more nodes of this release suit it"
-	if i := slices.IndexFunc(nodes, func(n Node) bool { return n.Outdated }); i >= 0 {
-		count, reason = 1, nodes[i].Name+" runs an earlier release"
-	} else if program := o.MachineProgram(); program != "" && !o.Spec.Ranks.HostNetwork {
+	if program := o.MachineProgram(); program != "" && !o.Spec.Ranks.HostNetwork {
 		count, reason = 1, "it mentions "+program+", which needs --host-network on several nodes"
 	} else if file := commonAppend(t.Script); file != "" {
 		count, reason = 1, "its tasks append to "+file+", and nodes share files only before and after a step"

@@ -23,7 +23,6 @@ func TestNodes(t *testing.T) {
 	for _, c := range []struct {
 		text         string
 		flag         int // --nodes
-		more         []api.Peer
 		nodes, cores int
 		env, problem string
 	}{
@@ -41,7 +40,6 @@ func TestNodes(t *testing.T) {
 		{text: "#SBATCH -N 3 -c 4", nodes: 3, cores: 2, problem: "4 CPUs on each node, but gets 2"},
 		{text: "#SBATCH -N 3 --mem 2G", nodes: 2, problem: "runs on 2 nodes"},
 		{text: "#SBATCH -N 2 --gpus 2", env: "GPUS_ON_NODE=2", problem: "runs on one node"},
-		{text: "#SBATCH -N 2", more: []api.Peer{{Name: "old", Outdated: true}}, env: "NNODES=1 NTASKS=1", problem: "old runs an earlier release"},
 		{text: "#SBATCH -N 2 -n 4\nsrun sh -c 'echo done >> log'", cores: 4, env: "NTASKS=4", problem: "its tasks append to log,"},
 		{text: "#SBATCH -N 2\nsrun sh -c 'date >>log$SLURM_PROCID' >>all", nodes: 2},
 		{text: "#SBATCH -N 2\nsrun sh -c 'date >$HOME/h.$SLURM_PROCID'", problem: "/h.*, and nodes share only"},
@@ -56,7 +54,7 @@ func TestNodes(t *testing.T) {
 		}
 		o := &script.Options{Words: []string{"job.sh"}}
 		o.Spec.Ranks.Nodes = c.flag
-		got, err := Translate(o, nil, meshOf(slices.Concat(mesh, c.more)...))
+		got, err := Translate(o, nil, meshOf(mesh...))
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -41,9 +41,8 @@ type Translation struct {
 	// Problems describes each part of the script that will not work as it does under Slurm.
 	Problems []string
 
-	echoed   map[string]string // the options that only appear in variables
-	outdated bool              // see request
-	shims    string            // a temporary directory
+	echoed map[string]string // the options that only appear in variables
+	shims  string            // a temporary directory
 	// nodesOption is the option that asks for nodes, as the user has written it.
 	nodesOption string
 }
@@ -94,7 +93,6 @@ func Translate(o *script.Options, given []Option, members Members) (*Translation
 	if err != nil {
 		return nil, err
 	}
-	t.outdated = slices.ContainsFunc(known, func(n Node) bool { return n.Outdated })
 	r, err := t.read(directives)
 	if err != nil {
 		return nil, err
@@ -108,7 +106,7 @@ func Translate(o *script.Options, given []Option, members Members) (*Translation
 	if err := t.place(r, &o.Spec.Require, known, members); err != nil {
 		return nil, err
 	}
-	room, err := t.spread(r, o, known, members)
+	room, err := t.spread(r, o, members)
 	if err != nil {
 		return nil, err
 	}
@@ -150,7 +148,7 @@ func readText(o *script.Options) (string, error) {
 
 // read applies options in order, so that a later one overrides an earlier one.
 func (t *Translation) read(directives []directive) (*request, error) {
-	r := &request{outdated: t.outdated}
+	r := &request{}
 	t.echoed = map[string]string{}
 	var ignored []string
 	for _, d := range directives {

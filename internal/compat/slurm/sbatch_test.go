@@ -58,18 +58,6 @@ func TestDirectives(t *testing.T) {
 	}
 }
 
-func TestDirectivesWithAnOldMember(t *testing.T) {
-	got := Translation{outdated: true}
-	directives, _ := parse("#SBATCH --begin=noon\n#SBATCH -d afterany:a\n")
-	r, err := got.read(directives)
-	if want := (request{after: []Dependency{{"a", "success"}}, outdated: true}); err != nil || !reflect.DeepEqual(*r, want) {
-		t.Fatalf("got %+v and %v, want %+v", r, err, want)
-	}
-	if text := strings.Join(got.Problems, "\n"); !strings.Contains(text, "as soon as there is room") || !strings.Contains(text, "only if the others succeed") {
-		t.Errorf("the warnings are %q", text)
-	}
-}
-
 func TestTimeFormats(t *testing.T) {
 	const day = 24 * time.Hour
 	for text, want := range map[string]time.Duration{

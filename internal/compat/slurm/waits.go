@@ -17,9 +17,6 @@ type Dependency struct {
 	Condition protocol.Condition
 }
 
-// untilUpdated ends the warnings about options that a member's release keeps from working.
-const untilUpdated = ", because a member runs an earlier release"
-
 // conditions maps the types of dependencies that are supported.
 var conditions = map[string]protocol.Condition{
 	"afterok": protocol.AfterSuccess, "afterany": protocol.AfterAny, "afternotok": protocol.AfterFailure,
@@ -32,9 +29,6 @@ func (r *request) setBegin(text string) error {
 	r.begin = ""
 	if _, err := starttime.Begin(text, time.Local, time.Now()); err != nil || text == "now" {
 		return err
-	}
-	if r.outdated {
-		return unsupported("the job starts as soon as there is room" + untilUpdated)
 	}
 	r.begin = text
 	return nil
@@ -76,10 +70,6 @@ func (r *request) conditionOf(kind string) (protocol.Condition, error) {
 		return protocol.AfterSuccess, nil
 	case kind == "after":
 		return protocol.AfterSuccess, errors.New("the job starts only if the others succeed")
-	case kind == "afterany" && r.outdated:
-		return protocol.AfterSuccess, errors.New("the job starts only if the others succeed" + untilUpdated)
-	case kind == "afternotok" && r.outdated:
-		return "", errors.New("the job does not wait for afternotok; only afterok is supported" + untilUpdated)
 	case conditions[kind] == "":
 		return "", fmt.Errorf("the job does not wait for %s; only afterok, afterany and afternotok are supported", kind)
 	}
@@ -93,20 +83,6 @@ func (r *request) checkDependencyTypes(list string) error {
 		if conditions[kind] == "" || !hasJobs || strings.Contains(item, "?") {
 			return errors.New("only afterok, afterany and afternotok are supported, as TYPE:JOB[:JOB...], and all of them must hold")
 		}
-		if r.outdated && kind != "afterok" {
-			return errors.New("only afterok is supported" + untilUpdated + "; meshnode peer ls shows which to update")
-		}
 	}
 	return nil
-}
-
-// AllowsBegin reports whether a Slurm script can have the start time that submit's own --begin gives it.
-// If not, it adds the same problem as for a directive.
-func (t *Translation) AllowsBegin(text string) bool {
-	err := (&request{outdated: t.outdated}).setBegin(text)
-	if _, isValid := errors.AsType[unsupported](err); isValid {
-		t.problemf("--begin=%s cannot be honored: %v", text, err)
-		return false
-	}
-	return true
 }

@@ -18,12 +18,8 @@ import (
 	"github.com/meshnode/meshnode/internal/frontend/script"
 )
 
-const (
-	// maxNamedPaths bounds the paths that a warning names. Its hint has the flags for all of them.
-	maxNamedPaths = 5
-	// maxNamedNodes bounds the nodes that a warning names.
-	maxNamedNodes = 3
-)
+// maxNamedPaths bounds the paths that a warning names. Its hint has the flags for all of them.
+const maxNamedPaths = 5
 
 // Printer returns a function that prints the notices of a submission.
 func Printer(w io.Writer) func(pipeline.Notice) {
@@ -48,9 +44,6 @@ func noticeText(notice pipeline.Notice) string {
 			return "warning: " + problem
 		}
 		return "warning: " + problem + "\nhint: " + hint
-	case pipeline.NodesWithoutPlaces:
-		return fmt.Sprintf("warning: on nodes of an earlier release (%s), the job runs in a temporary directory, "+
-			"and its files do not appear at your absolute paths; update them", termtext.Printable(quantity.JoinUpTo(n.Names, ", ", maxNamedNodes)))
 	case pipeline.ServiceStays:
 		return fmt.Sprintf("warning: a service named %q is already running, and stays; --update would replace it", n.Name)
 	case pipeline.StickinessDropped:

@@ -16,7 +16,6 @@ func TestNoticeTexts(t *testing.T) {
 		`meshnode: WARNING: a\nb`: pipeline.Problem("a\nb"),
 		"meshnode: warning: a":    pipeline.FileWarning("a"),
 		`no node is named "a"`:    pipeline.UnknownNode{Name: "a"},
-		"(a, b, c, and 1 more)":   pipeline.NodesWithoutPlaces{Names: []string{"a", "b", "c", "d"}},
 		`a service named "a"`:     pipeline.ServiceStays{Name: "a"},
 		"only a project gets":     pipeline.UnsentPaths{Paths: []script.Unsent{{Path: "/a"}}},
 		"again with --sticky":     pipeline.StickinessDropped{},

@@ -31,9 +31,6 @@ type UnknownNode struct{ Name string }
 // UnsentPaths are local paths that the script names, and that its tasks will not have.
 type UnsentPaths struct{ Paths []script.Unsent }
 
-// NodesWithoutPlaces are workers that suit the job, and that would not show its files at the submitter's paths.
-type NodesWithoutPlaces struct{ Names []string }
-
 // ServiceStays is a running service that has the new one's name. Only Options.Update would replace it.
 type ServiceStays struct{ Name string }
 
@@ -52,18 +49,17 @@ type SharingDropped struct{ Flag string }
 // EitherDay means that a schedule restricts both the day and the weekday, of which only one must match.
 type EitherDay struct{}
 
-func (StickinessDropped) isNotice()  {}
-func (SharingDropped) isNotice()     {}
-func (EitherDay) isNotice()          {}
-func (Summary) isNotice()            {}
-func (Suggestion) isNotice()         {}
-func (Problem) isNotice()            {}
-func (FileWarning) isNotice()        {}
-func (UnknownNode) isNotice()        {}
-func (UnsentPaths) isNotice()        {}
-func (NodesWithoutPlaces) isNotice() {}
-func (ServiceStays) isNotice()       {}
-func (VersionReplaced) isNotice()    {}
+func (StickinessDropped) isNotice() {}
+func (SharingDropped) isNotice()    {}
+func (EitherDay) isNotice()         {}
+func (Summary) isNotice()           {}
+func (Suggestion) isNotice()        {}
+func (Problem) isNotice()           {}
+func (FileWarning) isNotice()       {}
+func (UnknownNode) isNotice()       {}
+func (UnsentPaths) isNotice()       {}
+func (ServiceStays) isNotice()      {}
+func (VersionReplaced) isNotice()   {}
 
 // report passes on the problems of a step.
 func report(notify func(Notice), problems []string) {

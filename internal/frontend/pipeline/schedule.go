@@ -8,7 +8,6 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/cause"
-	"github.com/meshnode/meshnode/internal/compat/slurm"
 	"github.com/meshnode/meshnode/internal/frontend/script"
 	"github.com/meshnode/meshnode/internal/frontend/starttime"
 	"github.com/meshnode/meshnode/protocol"
@@ -31,16 +30,6 @@ func (o *Options) checkStartValues(set optionSet) error {
 		return fmt.Errorf("--keep-runs must be from 1 to %d", protocol.MaxKeptRuns)
 	}
 	return nil
-}
-
-// chooseBegin returns --begin, or else the script's start time. It adds a problem to t if a Slurm script cannot
-// have the former.
-func (o *Options) chooseBegin(t *slurm.Translation) string {
-	startsOnce := o.Begin != "" && o.Cron == ""
-	if t.IsSlurm && startsOnce && !t.AllowsBegin(o.Begin) {
-		return t.Begin
-	}
-	return cmp.Or(o.Begin, t.Begin)
 }
 
 // resolveStart sets the job's start times.

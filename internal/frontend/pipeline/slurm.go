@@ -1,6 +1,7 @@
 package pipeline
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -40,7 +41,7 @@ func (p *Steps) applySlurm(ctx context.Context, d *Description) ([]slurm.Depende
 	if t.IsSlurm || d.Job.Project {
 		d.variables = passVariables(&d.Job, t)
 	}
-	d.Begin = d.options.chooseBegin(t)
+	d.Begin = cmp.Or(d.options.Begin, t.Begin)
 	if t.TestOnly {
 		d.DryRun = true
 	}

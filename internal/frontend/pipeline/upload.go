@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/core/task/shellcmd"
 	"github.com/meshnode/meshnode/internal/frontend/gitignore"
@@ -65,9 +64,6 @@ func (p *Steps) store(ctx context.Context, plan Plan, u *Upload) error {
 	spec := &u.Job.Spec
 	spec.LeftOut = plan.leftOut(u.Job).Truncated()
 	spec.Attached = d.options.Wait && !d.options.Safe
-	if d.Job.SamePaths() {
-		ReportPlaces(ctx, p.Node, spec.Require, p.Notify)
-	}
 	if err := env.Apply(spec); err != nil {
 		return err
 	}
@@ -171,23 +167,6 @@ func Suggest(notify func(Notice), flags []string) {
 	}
 	if len(distinct) > 0 {
 		notify(Suggestion{distinct})
-	}
-}
-
-// ReportPlaces names the workers that suit a job and would ignore its places. Later releases warn by themselves.
-func ReportPlaces(ctx context.Context, node Assessor, need protocol.Require, notify func(Notice)) {
-	if len(need.Mounts) > 0 { // only later releases have those
-		return
-	}
-	answer, _ := node.Candidates(ctx, api.CandidateQuery{Require: need}) // the submission reports a failure
-	var old []string
-	for _, m := range answer.Members {
-		if m.Obstacle.Passes() && !protocol.ByLabels(m.Peer.Capabilities).Has(protocol.FeaturePlaces) {
-			old = append(old, m.Peer.Name)
-		}
-	}
-	if len(old) > 0 {
-		notify(NodesWithoutPlaces{old})
 	}
 }
 

@@ -12,7 +12,7 @@ import (
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/base/termtext"
-	"github.com/meshnode/meshnode/internal/compat/slurm"
+	"github.com/meshnode/meshnode/internal/cli/jobs/pull"
 	"github.com/meshnode/meshnode/internal/core/task/image"
 	"github.com/meshnode/meshnode/internal/feature/commands/command"
 	"github.com/meshnode/meshnode/internal/feature/images/imagecache"
@@ -28,7 +28,7 @@ func checkNoImage(ctx context.Context, c *localapi.Client, job protocol.CID) err
 		return err
 	}
 	peers, err := c.Peers(ctx)
-	if slices.ContainsFunc(peers, func(p api.Peer) bool { return p.Self && slurm.IsOutdated(p) }) {
+	if slices.ContainsFunc(peers, pull.IsLocalWithoutImages) {
 		return fmt.Errorf("%w, and cannot provide the job's image", route.ErrOldNode)
 	}
 	return err

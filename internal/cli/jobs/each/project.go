@@ -43,7 +43,6 @@ func (r *runner) completeProject(ctx context.Context, env envplan.Plan, stderr i
 	for _, text := range variables.Problems {
 		notify(pipeline.Problem(text))
 	}
-	pipeline.ReportPlaces(ctx, r.client, r.plan.Options.Require, notify)
 	flags := slices.Clone(env.Flags)
 	for _, link := range r.bundle.UnsentLinks() {
 		flags = append(flags, "--file "+shellword.Quote(link))

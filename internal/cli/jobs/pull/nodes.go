@@ -14,8 +14,6 @@ import (
 	"github.com/meshnode/meshnode/internal/base/lifetime"
 	"github.com/meshnode/meshnode/internal/base/quantity"
 	"github.com/meshnode/meshnode/internal/base/termtext"
-	"github.com/meshnode/meshnode/internal/compat/slurm"
-	"github.com/meshnode/meshnode/internal/core/job/candidate"
 	"github.com/meshnode/meshnode/internal/server/localapi"
 	"github.com/meshnode/meshnode/internal/server/localapi/route"
 	"github.com/meshnode/meshnode/protocol"
@@ -38,8 +36,8 @@ func Architectures(ctx context.Context, c *localapi.Client, need protocol.Requir
 		if err != nil {
 			return nil, err
 		}
-		if err := checkReleases(answer.Members); err != nil {
-			return nil, err
+		if slices.ContainsFunc(answer.Members, func(m api.PeerCandidate) bool { return IsLocalWithoutImages(m.Peer) }) {
+			return nil, fmt.Errorf("%w, and does not support --image", route.ErrOldNode)
 		}
 		if archs := architectures(answer.Members); len(archs) > 0 {
 			return archs, nil
@@ -53,27 +51,10 @@ func Architectures(ctx context.Context, c *localapi.Client, need protocol.Requir
 	}
 }
 
-// checkReleases fails if a node of an earlier release would handle the job. Such a node accepts the label of images
-// from its owner, and its own messages even suggest that. It would then run the commands without their image.
-func checkReleases(members []api.PeerCandidate) error {
-	if slices.ContainsFunc(members, func(m api.PeerCandidate) bool { return m.Peer.Self && slurm.IsOutdated(m.Peer) }) {
-		return fmt.Errorf("%w, and does not support --image", route.ErrOldNode)
-	}
-	for _, m := range members {
-		if p := m.Peer; isEarlier(p) && p.Live() && slices.Contains(candidate.NodeOf(p).Has.Labels, protocol.LabelImages) {
-			err := fmt.Errorf("node %s runs an earlier release, but has the label %s, so it would run the job without its image",
-				termtext.Printable(p.Name), protocol.LabelImages)
-			return cause.WithHint(err, "update that node, or start it without the label")
-		}
-	}
-	return nil
-}
-
-// isEarlier reports whether a member runs a release from before images.
-func isEarlier(p api.Peer) bool {
-	labels := candidate.NodeOf(p).Has.Labels
-	hasRoom := len(labels) < protocol.MaxLabels // for all automatic labels
-	return hasRoom && !protocol.ByLabels(labels).Has(protocol.FeatureSchedules)
+// IsLocalWithoutImages reports whether p is the local node, and still runs a release from before images. That
+// happens between replacing the binary and restarting the node.
+func IsLocalWithoutImages(p api.Peer) bool {
+	return p.Self && !protocol.ByLabels(p.Capabilities).Has(protocol.FeatureSchedules)
 }
 
 func isStarting(m api.PeerCandidate) bool {
