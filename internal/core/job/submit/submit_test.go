@@ -38,7 +38,7 @@ func TestSubmitRetries(t *testing.T) {
 					s = &Service{Cluster: m.Cluster, Store: store, Replicas: replicas, Content: jobtest.Content(m, store, replicas), Scratch: m.Dir, Logger: m.Logger}
 					rpc.Handle(m.Wire, protocol.SubmitCall, func(_ context.Context, _ peer.ID, q *protocol.Submit) (*protocol.SubmitAnswer, error) {
 						if requests.Add(1) <= c.failures {
-							return nil, c.with
+							return &protocol.SubmitAnswer{NoCapableNode: errors.Is(c.with, api.ErrNoCapableNode)}, c.with
 						}
 						_, err := protocol.OpenManifest(q.Manifest)
 						return &protocol.SubmitAnswer{Copies: 1}, err
