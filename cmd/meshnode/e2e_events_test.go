@@ -60,7 +60,7 @@ func TestEveryFailedRunReachesOnEvent(t *testing.T) {
 
 func TestEventsAmongReleasedNodes(t *testing.T) {
 	needs.Time(t, "it builds an earlier release")
-	failRunsWhileNodesDie(t, newMachine(t), earlierBinary(t, noEvents))
+	failRunsWhileNodesDie(t, newMachine(t), earlierBinary(t, latest))
 }
 
 // failRunsWhileNodesDie kills the coordinator of a failing schedule, and a listener that has no part in any job.

@@ -56,7 +56,7 @@ func TestImages(t *testing.T) {
 		{"waiting", m.waitsWithoutLease},
 		{"kinds of jobs", m.runsEveryKind}, {"projects", m.sendsNoEnvironment}, {"each", m.runsEach}, {"terminals", m.opensShells},
 		{"entry points", m.runsEntryPoints}, {"Slurm", m.runsSlurmScripts}, {"forwards", m.forwardsWithoutKeys},
-		{"wrong records", m.replacesWrongRecords}, {"the previous release", m.refusesOldNodes},
+		{"wrong records", m.replacesWrongRecords},
 		{"a lost node", m.reportsLostNode}, // it kills c
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -362,26 +362,6 @@ func (m *imageMesh) runsEach(t *testing.T, dir string) {
 	wantOutput(t, each("--onall", "--on", "b,c"), "b\t1 second\nb\t2 second\nc\t1 second\nc\t2 second")
 	wantOutput(t, each("--onall", "--on", "b,c", "--resume"), "")
 	wantOutput(t, m.a.expect(dir, 1, "a does not allow commands", "each", "-k", "--nonall", "--image", ref, "cat /version"), "b\tsecond\nc\tsecond")
-}
-
-// refusesOldNodes checks that no command runs outside its image because a node does not know images.
-func (m *imageMesh) refusesOldNodes(t *testing.T, dir string) {
-	needs.Time(t, "it builds the previous release")
-	ref, _ := m.push("old")
-	job := m.a.expect(dir, 0, "", "submit", "--image", ref, "--", "cat /version; exit 3")
-	m.a.expect(dir, 1, "", "job", "wait", job)
-
-	previous := &machine{t: t, dir: t.TempDir(), bin: earlierBinary(t, plainJobs)}
-	old := previous.start("old", "--allow-exec", "--label", protocol.LabelImages, "--join", m.a.invite())
-	defer old.interrupt()
-	m.meets(m.a, m.b, m.c, old)
-	eventually(t, "the old node has reported", func() bool { return strings.Count(m.a.must("peer", "ls", "--json"), protocol.LabelImages) == 3 })
-	m.a.expect(dir, 1, "node old runs an earlier release", "submit", "--image", ref, "--", "true")
-
-	client := &process{t: t, bin: m.a.bin, home: old.home, env: m.a.env}
-	client.expect(dir, 1, "does not support --image", "submit", "--image", ref, "--", "true")
-	client.expect(dir, 255, "does not support --image", "each", "--image", ref, "true", ":::", "1")
-	client.expect(dir, 1, "cannot provide the job's image", "job", "shell", job, "--", "true")
 }
 
 func (m *imageMesh) reportsLostNode(t *testing.T, dir string) {

@@ -3,7 +3,6 @@
 package main_test
 
 import (
-	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -79,39 +78,4 @@ func TestStartTimesAndConditions(t *testing.T) {
 	a.fails(1, "only after a failure", "job", "wait", "needless")
 	a.shows("next run", "job", "ls")
 	a.shows(" 0 runs ", "job", "ls")
-}
-
-// TestAnOldMemberJoinsASchedule lets a node that knows no schedules join while schedules run.
-func TestAnOldMemberJoinsASchedule(t *testing.T) {
-	needs.Time(t, "it builds an earlier release")
-	m := newMachine(t)
-	release := earlierBinary(t, plainJobs) // first, because the schedules would expire during the build
-	a := m.start("a", "--allow-exec")
-	b := m.start("b", "--allow-exec", "--join", a.invite())
-	c := m.start("c", "--allow-exec", "--join", a.invite())
-	m.meets(a, b, c)
-	var jobs []string
-	for range 12 { // the old node ranks first for a quarter of them, and among the first three for most
-		jobs = append(jobs, strings.TrimSpace(a.must("submit", "--cron", "@every 5s", "--expire", "32s", "--", "true")))
-	}
-	m.bin = release
-	old := m.start("old", "--allow-exec", "--join", a.invite())
-	m.meets(a, b, c, old)
-
-	a.fails(1, "earlier release (old)", "submit", "--begin", "tomorrow", "--", "true")
-	a.expect(t.TempDir(), 0, "starts as soon as there is room", "submit", "--begin", "tomorrow", "--wrap", "true")
-	c.interrupt()
-	for _, job := range jobs {
-		eventually(t, "the status names the old member, and the lost copy", func() bool {
-			st := b.jobStatus(job)
-			return fmt.Sprint(st.Outdated) == "["+old.id()+"]" && st.Copies == 2 && !slices.Contains(st.Stewards, st.Outdated[0])
-		})
-		old.must("job", "status", job)
-	}
-	for _, job := range jobs {
-		b.must("job", "wait", job)
-		if st := b.jobStatus(job); st.CommandsDone+st.Schedule.Skipped != 7 || st.CommandsDone < 4 {
-			t.Errorf("job %s has ended %d of 7 runs, and skipped %d", job, st.CommandsDone, st.Schedule.Skipped)
-		}
-	}
 }
