@@ -3,21 +3,23 @@ package protocol
 import (
 	"slices"
 	"time"
+
+	"github.com/meshnode/meshnode/internal/base/backoff"
 )
 
-// The delay before a task's next attempt starts at minRetryDelay and doubles up to maxRetryDelay. A few tries
-// therefore cost almost no time, and 25 outlast an outage of eight minutes.
-const (
-	minRetryDelay = 100 * time.Millisecond
-	maxRetryDelay = 30 * time.Second
-)
+// maxRetryDelay bounds the delay between the attempts of a task.
+const maxRetryDelay = 30 * time.Second
+
+// attemptBackoff spaces a task's attempts. A few tries cost almost no time, and 25 outlast an outage of
+// eight minutes.
+var attemptBackoff = backoff.Policy{First: 100 * time.Millisecond, Max: maxRetryDelay}
 
 // RetryDelay returns the time between a task's attempts, after the given number have failed.
 func RetryDelay(failed int) time.Duration {
 	if failed < 1 {
 		return 0
 	}
-	return min(minRetryDelay<<min(failed-1, 16), maxRetryDelay)
+	return attemptBackoff.Delay(failed - 1)
 }
 
 // CountsAttempts reports whether Policy.Tries covers every failure of the job's programs, with a RetryDelay. In the

@@ -6,16 +6,15 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
-	"github.com/meshnode/meshnode/scheduler/internal/timing"
+	"github.com/meshnode/meshnode/internal/base/backoff"
 )
 
 // A node that bids but never starts its tasks, for example because its disk is full, is asked with
 // exponential backoff until it delivers a result.
-const (
-	dropThreshold   = 2
-	dropBackoffUnit = 500 * time.Millisecond // doubled for each dropped claim, so the first wait is 2 s
-	maxDropBackoff  = 5 * time.Second
-)
+const dropThreshold = 2
+
+// dropBackoff is doubled for each dropped claim, so the first wait, at dropThreshold, is 2 s.
+var dropBackoff = backoff.Policy{First: 500 * time.Millisecond, Max: 5 * time.Second}
 
 // nodeBackoffs remembers how nodes have responded to the job's offers, and when each may be asked again.
 //
@@ -110,7 +109,7 @@ func (nb *nodeBackoffs) delivered(id peer.ID) {
 func (nb *nodeBackoffs) droppedClaim(now time.Time, id peer.ID) {
 	nb.dropped[id]++
 	if n := nb.dropped[id]; n >= dropThreshold {
-		nb.start(id, now.Add(timing.Backoff(dropBackoffUnit, n, maxDropBackoff)))
+		nb.start(id, now.Add(dropBackoff.Delay(n)))
 	}
 }
 

@@ -48,7 +48,8 @@ func (ts *tickets) chooseHolders(now time.Time, n int) {
 	missing := n - len(ts.holders)
 	ts.holders = append(ts.holders, others[:missing]...)
 	slices.SortFunc(ts.holders, sooner)
-	mayMove, moved := now.Sub(ts.moved) >= minHold<<min(ts.moves, 24), false
+	mayMove := now.Sub(ts.moved) >= moveBackoff.Delay(ts.moves)
+	moved := false
 	for i, id := range lists.First(n, others[missing:]) {
 		better, worst := ts.at[id], ts.at[ts.holders[n-1-i]]
 		if !better.CanHold {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/meshnode/meshnode/internal/base/backoff"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/scheduler/internal/lists"
 	"github.com/meshnode/meshnode/scheduler/internal/member"
@@ -13,14 +14,13 @@ import (
 )
 
 // Two nodes may both reach a coordinator, but not each other. This file keeps them out of the same attempt.
-const (
-	// minApart is how long two such nodes are kept apart. It doubles each time that they fail again, up to
-	// maxApart.
-	minApart = 2 * worker.SeatSilence
-	maxApart = 5 * time.Minute
-	// maxBrokenLinks bounds the links that a job remembers. The oldest is forgotten first.
-	maxBrokenLinks = 2 * protocol.MaxRanks
-)
+
+// maxBrokenLinks bounds the links that a job remembers. The oldest is forgotten first.
+const maxBrokenLinks = 2 * protocol.MaxRanks
+
+// apartBackoff is how long two nodes with a broken link are kept apart. The time doubles whenever the link
+// fails again.
+var apartBackoff = backoff.Policy{First: 2 * worker.SeatSilence, Max: 5 * time.Minute}
 
 // brokenLink records that a first rank's node got no answer from the node of another rank.
 type brokenLink struct {
@@ -37,9 +37,9 @@ func (g *gang) returned(now time.Time, from peer.ID, m *protocol.Return) {
 		return
 	}
 	for _, to := range m.Unreached {
-		link := brokenLink{from: from, to: to, apart: minApart}
+		link := brokenLink{from: from, to: to, apart: apartBackoff.First}
 		if at := slices.IndexFunc(g.broken, func(l brokenLink) bool { return l.has(from) && l.has(to) }); at >= 0 {
-			link.apart = min(2*g.broken[at].apart, maxApart)
+			link.apart = apartBackoff.Next(g.broken[at].apart)
 			g.broken = slices.Delete(g.broken, at, at+1)
 		}
 		link.until = now.Add(link.apart)

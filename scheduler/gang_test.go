@@ -184,7 +184,7 @@ func TestRanksAvoidNodesThatCannotReachEachOther(t *testing.T) {
 			t.Error("the job holds room")
 		}
 		b.hosts[pair[0]].cutOff = nil
-		b.finish(minApart, j)
+		b.finish(apartBackoff.First, j)
 	}
 }
 

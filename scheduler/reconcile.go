@@ -7,20 +7,20 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/meshnode/meshnode/internal/base/backoff"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/scheduler/internal/lists"
 )
 
 const (
-	// The delay before a comparison that did not agree is repeated starts at minCompareBackoff and
-	// doubles up to maxCompareBackoff.
-	minCompareBackoff = time.Second
-	maxCompareBackoff = 30 * time.Minute
 	// recheckAfter is how long after a node has joined the ends that it may have voided are compared again.
 	recheckAfter = 15 * time.Second
 	// maxRanked bounds the jobs whose coordinators one call of Due computes. Each hashes all members.
 	maxRanked = 1024
 )
+
+// compareBackoff spaces the repetitions of a comparison that did not agree.
+var compareBackoff = backoff.Policy{First: time.Second, Max: 30 * time.Minute}
 
 // Reconciler schedules anti-entropy for ended jobs. A node compares its version of a job with each of
 // the job's coordinators until they agree. It compares again only when its version changes or a node
@@ -173,7 +173,7 @@ func (r *Reconciler) Due(now time.Time) map[peer.ID][]protocol.JobVersion {
 		return nil
 	}
 	due := map[peer.ID][]protocol.JobVersion{}
-	r.soonest = now.Add(maxCompareBackoff)
+	r.soonest = now.Add(compareBackoff.Max)
 	for _, job := range slices.Sorted(maps.Keys(r.pending)) {
 		j := r.jobs[job]
 		delete(r.pending, job)
@@ -184,7 +184,7 @@ func (r *Reconciler) Due(now time.Time) map[peer.ID][]protocol.JobVersion {
 			}
 			if !now.Before(c.next) && len(due[c.with]) < protocol.MaxEndedJobs {
 				due[c.with] = append(due[c.with], protocol.JobVersion{Job: job, Digest: j.version})
-				c.wait = min(max(minCompareBackoff, 2*c.wait), maxCompareBackoff)
+				c.wait = compareBackoff.Next(c.wait)
 				c.next = now.Add(c.wait)
 			}
 			r.pending[job] = true

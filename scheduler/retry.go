@@ -8,21 +8,18 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/meshnode/meshnode/internal/base/backoff"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/scheduler/internal/failure"
-	"github.com/meshnode/meshnode/scheduler/internal/timing"
 )
 
+// readBackoff spaces the attempts of a task that fails to read an input.
+//
 // An input that no live node can provide does not fail the task, nor the job while the input may
 // still return: its holders may be on the other side of a partition. Inputs that can be recomputed
 // are. For the others, the task is retried with backoff and the job reports what it is waiting for.
 // Only the job's deadline ends the wait.
-const (
-	// The delay after a task fails to read an input starts at minInputBackoff and doubles up to
-	// maxInputBackoff.
-	minInputBackoff = 250 * time.Millisecond
-	maxInputBackoff = 10 * time.Second
-)
+var readBackoff = backoff.Policy{First: 250 * time.Millisecond, Max: 10 * time.Second}
 
 // leftoverWait is how long a later rank may outlast the claim of its first rank's node. It goes on voiding failures
 // meanwhile, because that node may still return.
@@ -39,7 +36,7 @@ type inputBackoff struct {
 // The failures themselves are in the ledger.
 //
 // Invariants:
-//   - A task that cannot read an input is delayed by at most maxInputBackoff, and never given up.
+//   - A task that cannot read an input is delayed by at most readBackoff.Max, and never given up.
 //   - Failures to read an input lead to at most one Check for each task and tick.
 type retries struct {
 	plan    *Plan
@@ -106,7 +103,7 @@ func (r *retries) failed(now time.Time, by peer.ID, run *protocol.Failure) {
 		r.unavailable[by] = true
 	case run.Kind == protocol.FailInput:
 		times := r.inputs[k].times
-		wait := timing.Backoff(minInputBackoff, times, maxInputBackoff)
+		wait := readBackoff.Delay(times)
 		r.inputs[k] = inputBackoff{times: times + 1, until: now.Add(wait), lost: run.Lost}
 		r.unchecked[k] = true
 	}

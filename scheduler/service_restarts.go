@@ -9,19 +9,15 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/meshnode/meshnode/internal/base/backoff"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/scheduler/internal/lists"
-	"github.com/meshnode/meshnode/scheduler/internal/timing"
 	"github.com/meshnode/meshnode/scheduler/internal/worker"
 )
 
 const (
 	// stableAfter is the time after its first readiness from which a replica's exit is no sign of a crash loop.
 	stableAfter = time.Minute
-	// The replacement of a replica that exits earlier waits for minRestartDelay. That doubles up to
-	// maxRestartDelay whenever as many replicas have failed as are wanted.
-	minRestartDelay = time.Second
-	maxRestartDelay = time.Minute
 	// crashLoopAfter is the number of early exits in a row that make a crash loop.
 	crashLoopAfter = 3
 	// keepRoomExits is the number of early exits in a row after which each replica still keeps its room. The
@@ -34,6 +30,10 @@ const (
 	// KeptExits is the number of a service's latest exits whose logs are kept.
 	KeptExits = 8
 )
+
+// restartBackoff delays the replacement of a replica that exits before stableAfter. The delay doubles
+// whenever as many replicas have failed as are wanted.
+var restartBackoff = backoff.Policy{First: time.Second, Max: time.Minute}
 
 // restartTracker tracks the replicas that have ended unasked.
 //
@@ -150,7 +150,7 @@ func (r *restartTracker) isSuspect(now time.Time, node peer.ID) bool {
 
 // delay extends the streak, and delays one replacement.
 func (r *restartTracker) delay(now time.Time, wanted int) {
-	wait := timing.Backoff(minRestartDelay, r.streak/wanted, maxRestartDelay)
+	wait := restartBackoff.Delay(r.streak / wanted)
 	r.delays = lastOf(wanted, append(r.delays, now.Add(wait)))
 	if r.streak == 0 {
 		r.began = now

@@ -9,15 +9,16 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/meshnode/meshnode/internal/base/backoff"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/scheduler/internal/lists"
 	"github.com/meshnode/meshnode/scheduler/internal/member"
 	"github.com/meshnode/meshnode/scheduler/internal/worker"
 )
 
-// minHold is how long a job holds room on a node before it may move to one that promises an earlier start.
+// moveBackoff is how long a job holds room on a node before it may move to one that promises an earlier start.
 // The time doubles with each move. Promises are estimates, so the job could otherwise move forever.
-const minHold = 5 * time.Second
+var moveBackoff = backoff.Policy{First: 5 * time.Second}
 
 // maxRest bounds the time between two ticks of a job that has all its tickets, and so the delay of its deadline.
 const maxRest = 15 * time.Second
@@ -75,7 +76,7 @@ func (ts *tickets) note(node peer.ID, t issued) (changed []peer.ID) {
 	if !t.CanHold || slices.Contains(ts.holders, node) {
 		return nil
 	}
-	tooSoonToMove := t.asOf.Sub(ts.moved) < minHold<<min(ts.moves, 24)
+	tooSoonToMove := t.asOf.Sub(ts.moved) < moveBackoff.Delay(ts.moves)
 	for i, id := range ts.holders {
 		old, known := ts.at[id]
 		if !known {

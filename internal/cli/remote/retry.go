@@ -14,6 +14,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/meshnode/meshnode/internal/base/backoff"
 	"github.com/meshnode/meshnode/internal/base/cause"
 )
 
@@ -44,7 +45,7 @@ type server struct {
 // retry calls try until it succeeds, or fails with an error that is not errTransient.
 func (s *server) retry(ctx context.Context, try func() error) error {
 	var deadline time.Time
-	pause := cmp.Or(s.client.firstPause, firstPause)
+	pauses := backoff.Policy{First: cmp.Or(s.client.firstPause, firstPause), Max: maxPause}
 	for tries := 1; ; tries++ {
 		err := try()
 		switch {
@@ -72,8 +73,7 @@ func (s *server) retry(ctx context.Context, try func() error) error {
 			s.client.notef("%s: %v; retrying", s.name, err)
 		}
 		select {
-		case <-time.After(max(pause, asked)):
-			pause = min(2*pause, maxPause)
+		case <-time.After(max(pauses.Delay(tries-1), asked)):
 		case <-ctx.Done():
 			return context.Cause(ctx)
 		}

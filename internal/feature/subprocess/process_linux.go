@@ -9,6 +9,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/meshnode/meshnode/internal/base/backoff"
 	"github.com/meshnode/meshnode/internal/base/proc"
 )
 
@@ -69,12 +70,15 @@ func GrowPipe(f *os.File, size int) {
 	}
 }
 
+// killBackoff spaces the scans for processes that are still alive.
+var killBackoff = backoff.Policy{First: 100 * time.Microsecond, Max: 10 * time.Millisecond}
+
 // killByDir kills every process whose HOME or DirVar is at or below dir. These are what a
 // killed child leaves behind. A process has no environment for a moment during exec, so the scan
 // repeats while it finds a match or a process without an environment.
 func killByDir(dir string) {
 	killed, giveUp := time.Now().Add(killDeadline), time.Now().Add(execWindow)
-	for pause := 100 * time.Microsecond; ; pause = min(2*pause, 10*time.Millisecond) {
+	for pause := killBackoff.First; ; pause = killBackoff.Next(pause) {
 		found, bare := false, false
 		for _, pid := range proc.PIDs() {
 			switch matchEnv(pid, dir) {

@@ -12,9 +12,9 @@ import (
 var layers = [][]string{
 	{ // what storage and scheduler need
 		"protocol", "python",
-		"internal/base/cgroup", "internal/base/disk", "internal/base/filetree", "internal/base/iofs", "internal/base/lifetime",
-		"internal/base/localfile", "internal/base/proc", "internal/base/quantity", "internal/base/sockdiag", "internal/base/socketpath",
-		"internal/base/tailproof",
+		"internal/base/backoff", "internal/base/cgroup", "internal/base/disk", "internal/base/filetree", "internal/base/iofs",
+		"internal/base/lifetime", "internal/base/localfile", "internal/base/proc", "internal/base/quantity", "internal/base/sockdiag",
+		"internal/base/socketpath", "internal/base/tailproof",
 		"internal/core/data/car", "internal/core/data/dag", "internal/core/data/extent", "internal/core/data/split",
 		"internal/core/data/unixfs", "internal/core/task/csvfile", "internal/core/task/record",
 	},

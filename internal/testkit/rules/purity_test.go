@@ -18,7 +18,7 @@ var (
 func TestSchedulerIsPure(t *testing.T) {
 	for _, s := range sources(t) {
 		namespace := s.dir() == "internal/core/data/meshfs/namespace"
-		pure := namespace || s.dir() == "internal/core/data/register/consensus" || strings.HasPrefix(s.name, "scheduler/")
+		pure := namespace || under(s.dir(), "scheduler", "internal/core/data/register/consensus", "internal/base/backoff")
 		if s.isTest() || !pure {
 			continue
 		}

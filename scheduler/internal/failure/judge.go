@@ -7,8 +7,8 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/meshnode/meshnode/internal/base/backoff"
 	"github.com/meshnode/meshnode/protocol"
-	"github.com/meshnode/meshnode/scheduler/internal/timing"
 )
 
 const (
@@ -20,11 +20,13 @@ const (
 	// maxSharedCrashes bounds all crashes of a task. It cannot run alone beside the calls of a pool, or in a process
 	// that several nodes share.
 	maxSharedCrashes = 10
-	// A task waits minPatience for a node on which it has not failed. That doubles whenever it fails again on the same
-	// node, up to maxPatience, because the other nodes may stay full.
-	minPatience = 5 * time.Second
+	// maxPatience bounds a failed task's wait for another node, because the other nodes may stay full.
 	maxPatience = 2 * time.Minute
 )
+
+// patienceBackoff is how long a task waits for a node on which it has not failed. The wait doubles whenever
+// the task fails again on the same node.
+var patienceBackoff = backoff.Policy{First: 5 * time.Second, Max: maxPatience}
 
 // Case is what is known about one task.
 type Case struct {
@@ -139,12 +141,12 @@ func (c Case) countAttempts(r *Ruling, failed []*protocol.Fact) {
 func (c Case) setPatience(r *Ruling, failed []*protocol.Fact) {
 	switch {
 	case c.Manifest.Level < protocol.LevelAttempts:
-		r.Patience = minPatience
+		r.Patience = patienceBackoff.First
 	case r.Insists:
-		r.Patience = maxPatience
+		r.Patience = patienceBackoff.Max
 	default:
 		repeats := max(0, len(failed)-len(c.nodesOf(failed))) // a run with ranks may name two nodes
-		r.Patience = timing.Backoff(minPatience, repeats, maxPatience)
+		r.Patience = patienceBackoff.Delay(repeats)
 	}
 }
 

@@ -45,8 +45,8 @@ func TestJudge(t *testing.T) {
 		"two nodes' error":          {runs: "a:exit b:exit", wantFatal: true},
 		"errors that differ":        {runs: "a:exit b:trap"},
 		"errors that never agree":   {runs: "a:exit b:trap a:exit b:trap", wantFatal: true},
-		"tries outlast two nodes":   {runs: "a:again b:exit", tries: 4, wantSpent: 2, wantDelay: 200 * time.Millisecond, wantPatient: minPatience},
-		"the last attempt insists":  {runs: "a:again", tries: 2, wantSpent: 1, wantDelay: 100 * time.Millisecond, wantPatient: maxPatience},
+		"tries outlast two nodes":   {runs: "a:again b:exit", tries: 4, wantSpent: 2, wantDelay: 200 * time.Millisecond, wantPatient: patienceBackoff.First},
+		"the last attempt insists":  {runs: "a:again", tries: 2, wantSpent: 1, wantDelay: 100 * time.Millisecond, wantPatient: patienceBackoff.Max},
 		"the last attempt":          {runs: "a:again b:last", tries: 2, wantFatal: true, wantSpent: 2, wantDelay: 200 * time.Millisecond},
 		"all attempts on a worker":  {runs: "a:last", tries: 9, wantFatal: true, wantSpent: 9, wantDelay: 100 * time.Millisecond},
 		"earlier workers":           {runs: "a:exit a:exit", tries: 2, wantFatal: true, wantSpent: 2, wantDelay: 200 * time.Millisecond},
@@ -60,7 +60,7 @@ func TestJudge(t *testing.T) {
 		"three crashes":             {runs: "a:alone a:alone b:alone", tries: 25, wantFatal: true},
 		"never alone":               {runs: strings.Repeat("a:shared ", maxSharedCrashes), wantFatal: true},
 		"a released job":            {runs: "a:exit b:exit", tries: 9, released: true, wantFatal: true},
-		"a released job's wait":     {runs: "a:exit a:exit a:exit", released: true, wantPatient: minPatience},
+		"a released job's wait":     {runs: "a:exit a:exit a:exit", released: true, wantPatient: patienceBackoff.First},
 	} {
 		m := &protocol.Manifest{Level: protocol.CurrentLevel, Policy: protocol.Policy{Tries: c.tries}}
 		if c.released {
@@ -113,7 +113,7 @@ func TestFailureOfRankCountsAgainstItsNode(t *testing.T) {
 	runs[0].Run.Rank = "b"
 
 	r := Judge(Case{Manifest: m, Runs: runs, Capable: []peer.ID{"a", "b", "c"}, Blame: NewBlame(m)})
-	if r.Tried["a"] || !r.Tried["b"] || r.Patience != minPatience {
+	if r.Tried["a"] || !r.Tried["b"] || r.Patience != patienceBackoff.First {
 		t.Errorf("got %+v", r)
 	}
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/meshnode/meshnode/internal/base/backoff"
 	"github.com/meshnode/meshnode/scheduler/internal/effect"
 )
 
@@ -17,11 +18,12 @@ const (
 	// silenceTimeout is how long a live node may send neither a reply nor a heartbeat before the
 	// placement gives up on it. An overloaded failure detector needs 20 s to notice a hang.
 	silenceTimeout = 30 * time.Second
-	// A live node that could not be reached is asked again after firstRetryDelay, which doubles
-	// each time. The maxPlacementRetries delays add up to about silenceTimeout.
-	firstRetryDelay     = 50 * time.Millisecond
+	// maxPlacementRetries bounds the retries of one node. Their delays add up to about silenceTimeout.
 	maxPlacementRetries = 9
 )
+
+// retryBackoff spaces the requests to a live node that could not be reached.
+var retryBackoff = backoff.Policy{First: 50 * time.Millisecond}
 
 // whySilent is the reason for giving up on a node after silenceTimeout.
 const whySilent = "it is online but does not respond"
@@ -68,7 +70,7 @@ func (p *Placement) drop(n *placementNode, why string) {
 func (p *Placement) unreachable(now time.Time, n *placementNode, why string) {
 	p.drop(n, why)
 	if n.drops < maxPlacementRetries {
-		n.retry = now.Add(firstRetryDelay << n.drops)
+		n.retry = now.Add(retryBackoff.Delay(n.drops))
 		n.drops++
 	}
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/meshnode/meshnode/internal/base/backoff"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/scheduler/internal/effect"
 	"github.com/meshnode/meshnode/scheduler/internal/lists"
@@ -246,12 +247,15 @@ func (a *Access) requestWith(to peer.ID, q effect.Question, record protocol.Reco
 	return ask
 }
 
+// conflictBackoff bounds the random delay after an attempt that another writer has disturbed.
+var conflictBackoff = backoff.Policy{First: 10 * time.Millisecond, Max: 500 * time.Millisecond}
+
 // retry schedules another attempt with randomized exponential backoff, because another node is
 // writing.
 func (a *Access) retry(now time.Time) {
 	a.tries++
-	most := min(10<<min(a.tries, 6), 500)
-	a.retryAt = now.Add(time.Duration(1+a.rnd.IntN(most)) * time.Millisecond)
+	maxMillis := int(conflictBackoff.Delay(a.tries).Milliseconds())
+	a.retryAt = now.Add(time.Duration(1+a.rnd.IntN(maxMillis)) * time.Millisecond)
 	a.round++
 }
 

@@ -10,10 +10,10 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/meshnode/meshnode/internal/base/backoff"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/scheduler/internal/lists"
 	"github.com/meshnode/meshnode/scheduler/internal/rendezvous"
-	"github.com/meshnode/meshnode/scheduler/internal/timing"
 )
 
 // safeCopies is the number of copies at which an item survives the loss of any one node.
@@ -404,7 +404,7 @@ func (r *Repair) Done(now time.Time, s Survey) {
 	g.assumed = g.Growing
 	g.Copies = min(safeCopies, len(r.members))
 	g.Since = now
-	delay := timing.Backoff(r.cfg.Retry, g.failures, r.cfg.MaxRetry)
+	delay := backoff.Policy{First: r.cfg.Retry, Max: r.cfg.MaxRetry}.Delay(g.failures)
 	if s.Incomplete {
 		if g.silent++; g.silent <= silentTries {
 			delay = silentPause

@@ -21,12 +21,6 @@ const (
 	RestEvery = time.Second
 )
 
-// Backoff returns the first delay doubled n times, up to a limit. It stops doubling after eight
-// times, so that it cannot overflow.
-func Backoff(first time.Duration, n int, limit time.Duration) time.Duration {
-	return min(first<<min(n, 8), limit)
-}
-
 // Average is the mean of durations.
 type Average struct {
 	sum time.Duration

@@ -9,6 +9,7 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/meshnode/meshnode/internal/base/backoff"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/scheduler/internal/effect"
 	"github.com/meshnode/meshnode/scheduler/internal/lists"
@@ -23,9 +24,6 @@ import (
 const (
 	// stealWait is the timeout of a steal request, in addition to the round-trip time.
 	stealWait = 150 * time.Millisecond
-	// The delay after a failed steal starts at minStealBackoff and doubles up to maxStealBackoff.
-	minStealBackoff = 20 * time.Millisecond
-	maxStealBackoff = time.Second
 	// stealDraw is the number of random candidates from which the most loaded victim is chosen.
 	stealDraw = 4
 	// lifelineAfter is the number of failures after which a thief registers a lifeline.
@@ -38,6 +36,9 @@ const (
 	// take that long to reach the coordinators.
 	StolenClaimTTL = 2 * protocol.PingEvery
 )
+
+// stealBackoff spaces the attempts to steal while they fail.
+var stealBackoff = backoff.Policy{First: 20 * time.Millisecond, Max: time.Second}
 
 // thief is the side of a worker that asks other nodes for tasks.
 //
@@ -169,7 +170,7 @@ func (t *thief) chooseVictim(self peer.ID, nodes []member.Node) *member.Node {
 
 func (t *thief) failed(now time.Time) {
 	t.open = false
-	t.retryAt = now.Add(timing.Backoff(minStealBackoff, t.failures, maxStealBackoff))
+	t.retryAt = now.Add(stealBackoff.Delay(t.failures))
 	t.failures++
 }
 

@@ -77,7 +77,7 @@ func TestLifeline(t *testing.T) {
 	victim, thief := loadedWorker(now, 1, protocol.Needs{}), NewWorker(1, 1<<40, rand.New(rand.NewPCG(2, 2)))
 	var ask *protocol.Steal
 	for try := range lifelineAfter + 1 {
-		now = now.Add(maxStealBackoff)
+		now = now.Add(stealBackoff.Max)
 		ask = effecttest.Sent[*protocol.Steal](t, thief.Tick(now, "me", victims, wasmHas))
 		if ask.Lifeline != (try == lifelineAfter) {
 			t.Fatalf("try %d: lifeline %v", try, ask.Lifeline)

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/base/backoff"
 	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/base/lifetime"
 	"github.com/meshnode/meshnode/internal/server/localapi"
@@ -95,11 +96,8 @@ func ParseStanding(text string) (Standing, error) {
 	return Standing{Job: strings.TrimSpace(text[:space]), Ports: ports}, nil
 }
 
-// The pause between attempts to open a standing forward doubles. Each attempt asks the mesh for its jobs.
-const (
-	minReopen = 250 * time.Millisecond
-	maxReopen = 10 * time.Second
-)
+// reopenBackoff spaces the attempts to open a standing forward. Each attempt asks the mesh for its jobs.
+var reopenBackoff = backoff.Policy{First: 250 * time.Millisecond, Max: 10 * time.Second}
 
 // Keep forwards to whichever job has the name, until ctx is done. Without such a job, the port is closed.
 // It passes each state of the port to report, before any note about it.
@@ -112,7 +110,7 @@ func (s Standing) Keep(ctx context.Context, c *localapi.Client, note Note, repor
 		noted[text] = true
 	}
 	waiting := func(api.JobStatus) { report("closed until the job runs") }
-	for pause := minReopen; ctx.Err() == nil; pause = min(2*pause, maxReopen) {
+	for pause := reopenBackoff.First; ctx.Err() == nil; pause = reopenBackoff.Next(pause) {
 		_, err := c.FindTask(ctx, api.TaskRef{Job: s.Job}, waiting) // before the port opens
 		var f *Forward
 		if err == nil {
@@ -125,9 +123,9 @@ func (s Standing) Keep(ctx context.Context, c *localapi.Client, note Note, repor
 			noteOnce(f.String())
 			opened := time.Now()
 			err = f.Run(ctx)
-			if time.Since(opened) >= maxReopen { // a service whose update has ended opens, and ends at once
+			if time.Since(opened) >= reopenBackoff.Max { // a service whose update has ended opens, and ends at once
 				clear(noted)
-				pause = minReopen
+				pause = reopenBackoff.First
 			}
 		}
 		if err == nil {

@@ -9,17 +9,18 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/meshnode/meshnode/internal/base/backoff"
 	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/base/lifetime"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage"
 )
 
-// A busy source is retried with exponential backoff.
-const (
-	busyRounds = 4
-	busyWait   = 250 * time.Millisecond
-)
+// busyRounds is how often a busy source is retried even if no blocks arrive meanwhile.
+const busyRounds = 4
+
+// busyBackoff spaces the requests to a busy source.
+var busyBackoff = backoff.Policy{First: 250 * time.Millisecond, Max: 4 * time.Second}
 
 // FetchDAG fetches every block under root into the store. It fetches the root alone first, because
 // its descendants may already be stored. It then asks the sources in order for the blocks that are
@@ -233,7 +234,7 @@ func (x *Exchange) retryBusy(ctx context.Context, try func(failed *failures) (do
 			return failed.error()
 		}
 		since = time.Now()
-		if !lifetime.Sleep(ctx, busyWait<<min(round, busyRounds)) {
+		if !lifetime.Sleep(ctx, busyBackoff.Delay(round)) {
 			return ctx.Err()
 		}
 	}

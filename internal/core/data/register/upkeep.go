@@ -12,6 +12,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/base/backoff"
 	"github.com/meshnode/meshnode/internal/base/fanout"
 	"github.com/meshnode/meshnode/internal/base/lifetime"
 	"github.com/meshnode/meshnode/internal/core/data/register/consensus"
@@ -22,16 +23,17 @@ import (
 const (
 	// sweepInterval is how often the records are compared with the membership, which needs no RPC.
 	sweepInterval = 2 * time.Second
-	// A record whose situation is unchanged gets an upkeep at each checkInterval. After a failure, the
-	// pause doubles from sweepInterval to maxRetryDelay.
+	// A record whose situation is unchanged gets an upkeep at each checkInterval.
 	checkInterval = 10 * time.Minute
-	maxRetryDelay = time.Minute
 	// tombstoneLife is how long a register that had moved is reported as deleted. It is unreachable
 	// afterward, unless its first replicas still respond.
 	tombstoneLife = 30 * 24 * time.Hour
 	// handOverAttempts bounds the upkeeps of a register in one HandOver. Another node's move may win.
 	handOverAttempts = 3
 )
+
+// upkeepBackoff replaces checkInterval after an upkeep has failed.
+var upkeepBackoff = backoff.Policy{First: sweepInterval, Max: time.Minute}
 
 // situation is all that makes an upkeep necessary, as far as this node can tell without an RPC.
 type situation struct {
@@ -98,7 +100,7 @@ func (s *Service) sweep(ctx context.Context, before map[string]*schedule) map[st
 		pause := checkInterval
 		if err := s.upkeep(ctx, plan.token, view); err != nil {
 			s.logger.Debug("failed to check the replicas of a register", "error", err)
-			plan.retryDelay = min(max(2*plan.retryDelay, sweepInterval), maxRetryDelay)
+			plan.retryDelay = upkeepBackoff.Next(plan.retryDelay)
 			pause = plan.retryDelay
 		}
 		plan.due = time.Now().Add(pause)

@@ -239,7 +239,7 @@ func TestAnAbandonedDeletionIsRepaired(t *testing.T) {
 		m.swap(0, "", "state")
 		m.deleteAt(0)
 		m.expectVoters([]int{0, 1, 2}, 1, 2)
-		time.Sleep(deletionMemory + maxRetryDelay)
+		time.Sleep(deletionMemory + upkeepBackoff.Max)
 		m.expectVoters([]int{0, 1, 2}, 0, 1, 2)
 	})
 }

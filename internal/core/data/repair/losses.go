@@ -8,6 +8,7 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/meshnode/meshnode/internal/base/backoff"
 	"github.com/meshnode/meshnode/internal/base/fanout"
 	"github.com/meshnode/meshnode/internal/base/lifetime"
 	"github.com/meshnode/meshnode/internal/core/data/replica"
@@ -81,7 +82,8 @@ type damage struct {
 func (r *restorer) run(ctx context.Context) {
 	cfg := r.loop.cfg
 	losses := cfg.Store.Integrity()
-	delay, rest := cfg.Scale(retryDelay), lossDebounce
+	retries := backoff.Policy{First: cfg.Scale(retryDelay), Max: cfg.Scale(maxLossRetry)}
+	delay, rest := retries.First, lossDebounce
 	for lifetime.Sleep(ctx, rest) {
 		began := time.Now()
 		if err := r.pass(ctx); err != nil && ctx.Err() == nil {
@@ -89,12 +91,12 @@ func (r *restorer) run(ctx context.Context) {
 		}
 		rest = max(lossDebounce, min(restFactor*time.Since(began), maxRest))
 		if len(losses.Lost()) == 0 {
-			delay = cfg.Scale(retryDelay)
+			delay = retries.First
 			lifetime.Await(ctx, losses.Changed())
 			continue
 		}
 		lifetime.Rest(ctx, delay, losses.Changed())
-		delay = min(2*delay, cfg.Scale(maxLossRetry))
+		delay = retries.Next(delay)
 	}
 }
 

@@ -6,14 +6,15 @@ import (
 	"slices"
 	"time"
 
+	"github.com/meshnode/meshnode/internal/base/backoff"
 	"github.com/meshnode/meshnode/internal/base/fanout"
 	"github.com/meshnode/meshnode/internal/base/lifetime"
 	"github.com/meshnode/meshnode/protocol"
 )
 
-// The ancestors of a job are checked again after a pause that doubles from dependencyPoll to
-// maxInheritPause, until all have ended. That is well below the interval of garbage collection.
-const maxInheritPause = 30 * time.Second
+// inheritBackoff spaces the checks of a job's ancestors, until all have ended. Its limit is well below the
+// interval of garbage collection.
+var inheritBackoff = backoff.Policy{First: dependencyPoll, Max: 30 * time.Second}
 
 // heir is an open job of scripts that has dependencies, and that this node coordinates.
 type heir struct {
@@ -77,7 +78,7 @@ func (h *heir) check(ctx context.Context, finder *ancestorFinder) {
 	h.outdated = len(found.news) > 0 || mayBeKept
 	h.complete = found.complete && !h.outdated
 
-	h.pause = min(max(2*h.pause, dependencyPoll), maxInheritPause)
+	h.pause = inheritBackoff.Next(h.pause)
 	h.due = time.Now().Add(h.pause)
 }
 

@@ -215,7 +215,7 @@ func TestVoidFailureIsNotInheritedForGood(t *testing.T) {
 		} {
 			_, before := q.kept(afterAny, job)
 			q.set(st)
-			time.Sleep(2 * maxInheritPause)
+			time.Sleep(2 * inheritBackoff.Max)
 
 			want := ending{}
 			if st.Voidable {
@@ -254,9 +254,9 @@ func TestWaitingScriptsShareTheirQueries(t *testing.T) {
 func TestSlowQueriesLengthenTheRest(t *testing.T) {
 	withQueue(t, func(t *testing.T, q *queue) {
 		const rounds = 3
-		q.lookupTime.Store(int64(maxInheritPause))
+		q.lookupTime.Store(int64(inheritBackoff.Max))
 		q.script(q.dependency(), protocol.AfterSuccess)
-		time.Sleep(rounds * (1 + dependencyRest) * maxInheritPause)
+		time.Sleep(rounds * (1 + dependencyRest) * inheritBackoff.Max)
 		if lookups := q.lookups.Load(); lookups != rounds {
 			t.Errorf("got %d lookups, want %d", lookups, rounds)
 		}

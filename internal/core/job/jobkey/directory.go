@@ -6,15 +6,13 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/meshnode/meshnode/internal/base/backoff"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/scheduler"
 )
 
-// After a failure, a node is asked again after a delay that doubles from minRetry to maxRetry.
-const (
-	minRetry = time.Second
-	maxRetry = time.Minute
-)
+// retryBackoff spaces the requests to a node that has failed to answer.
+var retryBackoff = backoff.Policy{First: time.Second, Max: time.Minute}
 
 // directory records what the nodes have said about the keys of the jobs that this node coordinates. It is only a hint,
 // which a new coordinator rebuilds by asking. It has at most one entry for each open job and worker. The zero value is
@@ -52,7 +50,7 @@ func (e entry) after(now time.Time, boot uint64, a *obtainResponse) entry {
 	if a != nil {
 		return entry{hasKey: a.HasKey, answered: true, boot: boot}
 	}
-	e.delay = min(max(2*e.delay, minRetry), maxRetry)
+	e.delay = retryBackoff.Next(e.delay)
 	e.retryAt = now.Add(e.delay)
 	return e
 }

@@ -61,8 +61,8 @@ func TestWhenANodeIsAsked(t *testing.T) {
 		"it has restarted":            {entry: has, boot: 2, want: true},
 		"no holder is online":         {entry: lacks, boot: 1, after: time.Hour},
 		"a holder has returned":       {entry: lacks, boot: 1, hasHolder: true, want: true},
-		"soon after a second failure": {entry: failedTwice, boot: 1, after: minRetry, hasHolder: true},
-		"later":                       {entry: failedTwice, boot: 1, after: 2 * minRetry, hasHolder: true, want: true},
+		"soon after a second failure": {entry: failedTwice, boot: 1, after: retryBackoff.First, hasHolder: true},
+		"later":                       {entry: failedTwice, boot: 1, after: 2 * retryBackoff.First, hasHolder: true, want: true},
 	} {
 		if got := c.entry.isDue(now.Add(c.after), &scheduler.Node{Boot: c.boot}, c.hasHolder); got != c.want {
 			t.Errorf("%s: got %t", name, got)

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/base/backoff"
 	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/base/lifetime"
 	"github.com/meshnode/meshnode/internal/base/quantity"
@@ -16,8 +17,8 @@ import (
 	"github.com/meshnode/meshnode/storage"
 )
 
-// maxCommitBackoff bounds the delay between two attempts to commit an early job.
-const maxCommitBackoff = time.Minute
+// commitBackoff spaces the attempts to commit an early job.
+var commitBackoff = backoff.Policy{First: retryDelay, Max: time.Minute}
 
 // earlyJob is the state of one early job.
 type earlyJob struct {
@@ -50,7 +51,9 @@ func (j *earlyJob) run(ctx context.Context, delay time.Duration) {
 	timer := time.NewTimer(delay)
 	defer timer.Stop()
 	inputChanged := j.hold.Changed()
-	for due, tried, backoff := false, false, retryDelay; ; {
+	var due, tried bool
+	var pause time.Duration
+	for {
 		use, changed := j.Engine.InputUse(ctx, j.id)
 		switch {
 		case use == scheduler.InputsUnused:
@@ -70,11 +73,12 @@ func (j *earlyJob) run(ctx context.Context, delay time.Duration) {
 			case errors.Is(err, errYielded):
 				j.yielded = true
 			case !errors.Is(err, errOvertaken):
-				j.Logger.Warn("failed to commit a running job", "job", j.id, "retry", backoff, "error", err)
+				pause = commitBackoff.Next(pause)
+				j.Logger.Warn("failed to commit a running job", "job", j.id, "retry", pause, "error", err)
 				j.Engine.CommitFailed(ctx, j.id, err.Error())
 				j.report(err, false)
-				timer.Reset(backoff)
-				due, tried, backoff = false, true, min(2*backoff, maxCommitBackoff)
+				timer.Reset(pause)
+				due, tried = false, true
 			}
 			continue
 		}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/meshnode/meshnode/internal/base/backoff"
 	"github.com/meshnode/meshnode/internal/base/lifetime"
 	"github.com/meshnode/meshnode/internal/core/net/mesh/view"
 	"github.com/meshnode/meshnode/protocol"
@@ -20,12 +21,13 @@ import (
 const (
 	// rollWait is how long a node whose list of members may be incomplete waits for the rest.
 	rollWait = 2 * time.Second
-	// A member's release is learned shortly after its arrival, and without notice. It is looked up after
-	// firstReleaseCheck, and again with exponential backoff up to knownInterval.
-	firstReleaseCheck = 50 * time.Millisecond
 	// rankingTTL bounds the reuse of a ranking, because roles and offline members are learned without notice.
 	rankingTTL = time.Second
 )
+
+// releaseBackoff spaces the lookups of the members' releases. A member's release is learned shortly after
+// its arrival, and without notice.
+var releaseBackoff = backoff.Policy{First: 50 * time.Millisecond, Max: time.Minute}
 
 // cachedRanking is a result of HolderRanking. It is immutable.
 type cachedRanking struct {
@@ -128,7 +130,7 @@ func (c *Cluster) BeginRanking(ctx context.Context) {
 	if !c.awaitRoll(ctx) {
 		return
 	}
-	for delay := firstReleaseCheck; ctx.Err() == nil; delay = min(2*delay, knownInterval) {
+	for delay := releaseBackoff.First; ctx.Err() == nil; delay = releaseBackoff.Next(delay) {
 		changed := c.Changed()
 		if c.Marks().Of(c.ID()).RanksHolders {
 			return
@@ -140,7 +142,7 @@ func (c *Cluster) BeginRanking(ctx context.Context) {
 			lifetime.Rest(ctx, delay, changed)
 		}
 		if lifetime.IsClosed(changed) {
-			delay = firstReleaseCheck / 2
+			delay = 0 // start over
 		}
 	}
 }

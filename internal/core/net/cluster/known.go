@@ -10,6 +10,7 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/meshnode/meshnode/internal/base/backoff"
 	"github.com/meshnode/meshnode/internal/core/net/mesh/datadir"
 	"github.com/meshnode/meshnode/internal/core/net/mesh/view"
 	"github.com/meshnode/meshnode/protocol"
@@ -19,14 +20,14 @@ import (
 const (
 	// knownFile holds the last capabilities of the members. It is only a cache.
 	knownFile = "capabilities"
-	// The capabilities are collected knownDelay after a change of the members, and again with
-	// exponential backoff up to knownInterval, because reports arrive later than the member itself.
-	knownDelay    = 500 * time.Millisecond
-	knownInterval = time.Minute
 	// smallRegion is the size up to which a node asks new members for their capabilities at once.
 	// In a larger region it waits for their load reports.
 	smallRegion = 8
 )
+
+// collectBackoff spaces the collections of capabilities after a change of the members. One collection is
+// not enough, because reports arrive later than the member itself.
+var collectBackoff = backoff.Policy{First: 500 * time.Millisecond, Max: time.Minute}
 
 // known holds the last capabilities of the region's members, across their absence.
 type known struct {
@@ -117,7 +118,7 @@ func (c *Cluster) RememberKnown(ctx context.Context, dir string) {
 		}
 		stored = b
 	}
-	changed, delay := c.Changed(), knownDelay
+	changed, delay := c.Changed(), collectBackoff.First
 	timer := time.NewTimer(delay)
 	defer timer.Stop()
 	for {
@@ -128,10 +129,10 @@ func (c *Cluster) RememberKnown(ctx context.Context, dir string) {
 			}
 			return
 		case <-changed:
-			changed, delay = nil, knownDelay // further changes do not postpone the timer
+			changed, delay = nil, collectBackoff.First // further changes do not postpone the timer
 			timer.Reset(delay)
 		case <-timer.C:
-			changed, delay = c.Changed(), min(2*delay, knownInterval)
+			changed, delay = c.Changed(), collectBackoff.Next(delay)
 			c.Probe(ctx, c.unknownMembers(), DiscoverWait)
 			save()
 			timer.Reset(delay)

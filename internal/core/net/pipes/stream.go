@@ -14,6 +14,7 @@ import (
 	libp2p "github.com/libp2p/go-libp2p/core/protocol"
 	"github.com/multiformats/go-multistream"
 
+	"github.com/meshnode/meshnode/internal/base/backoff"
 	"github.com/meshnode/meshnode/internal/base/lifetime"
 	"github.com/meshnode/meshnode/internal/core/net/pipes/resumable"
 	"github.com/meshnode/meshnode/protocol"
@@ -23,14 +24,14 @@ const (
 	// staleAfter is how long a link is kept while its peer is suspected. After that, TCP's backoff
 	// would make it recover later than a new one.
 	staleAfter = 5 * time.Second
-	// The pause between attempts to reach the peer doubles from minRetry to maxRetry.
-	minRetry = 50 * time.Millisecond
-	maxRetry = time.Second
 	// answerWait bounds one attempt.
 	answerWait = 5 * time.Second
 	// codeAborted resets a link whose stream has ended, so that the peer need not ask.
 	codeAborted network.StreamErrorCode = 1
 )
+
+// reachBackoff spaces the attempts to reach the peer.
+var reachBackoff = backoff.Policy{First: 50 * time.Millisecond, Max: time.Second}
 
 // stream supplies a resumable.Conn with links. Only the node that opened it opens further links, so
 // two never compete. The other node asks for one, which also tells it whether the stream still exists.
@@ -118,7 +119,7 @@ func (s *stream) awaitLink(ctx context.Context) network.Stream {
 	ctx, cancel := context.WithTimeout(ctx, protocol.Grace)
 	defer cancel()
 	members := s.endpoint.cluster
-	for pause := minRetry; ctx.Err() == nil && !s.isDone(); pause = min(2*pause, maxRetry) {
+	for pause := reachBackoff.First; ctx.Err() == nil && !s.isDone(); pause = reachBackoff.Next(pause) {
 		changed := members.Changed()
 		if members.Exited(s.Peer()) {
 			s.lose("it has stopped")

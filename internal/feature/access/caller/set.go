@@ -11,6 +11,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/base/backoff"
 	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/base/lifetime"
 	"github.com/meshnode/meshnode/internal/core/job/rights"
@@ -24,10 +25,10 @@ const (
 	maxJobs = 1024
 	// idleCheck is how often a delegate is checked for use. It ends if it had none between two checks.
 	idleCheck = 15 * time.Second
-	// The pause between attempts to confirm a job doubles, within these bounds.
-	minPause = 50 * time.Millisecond
-	maxPause = 500 * time.Millisecond
 )
+
+// confirmBackoff spaces the attempts to confirm a job.
+var confirmBackoff = backoff.Policy{First: 50 * time.Millisecond, Max: 500 * time.Millisecond}
 
 // Set holds the callers of a node.
 //
@@ -127,7 +128,7 @@ func (s *Set) await(ctx context.Context, job protocol.CID) (*delegate, error) {
 	}
 
 	finder := s.owner.Finder
-	for pause := minPause; ; pause = min(2*pause, maxPause) {
+	for pause := confirmBackoff.First; ; pause = confirmBackoff.Next(pause) {
 		d, err := finder.Confirm(ctx, finder.Cluster.ID(), job)
 		switch {
 		case err == nil:

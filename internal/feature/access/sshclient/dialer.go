@@ -13,15 +13,13 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/base/backoff"
 	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/base/lifetime"
 )
 
-// The pause between attempts to reach a port doubles from minPause to maxPause.
-const (
-	minPause = 10 * time.Millisecond
-	maxPause = 250 * time.Millisecond
-)
+// dialBackoff spaces the attempts to reach a port.
+var dialBackoff = backoff.Policy{First: 10 * time.Millisecond, Max: 250 * time.Millisecond}
 
 // Dialer connects to the ports of one task. All connections share one SSH connection, which it opens
 // on demand, and again when the task has restarted.
@@ -66,7 +64,7 @@ func (d *Dialer) Dial(ctx context.Context, port int) (*Channel, error) {
 		return nil, fmt.Errorf("%w: a port must be from 1 to %d, not %d", api.ErrInput, math.MaxUint16, port)
 	}
 	why := "the task is not running, or cannot be reached"
-	for pause := minPause; ctx.Err() == nil; pause = min(2*pause, maxPause) {
+	for pause := dialBackoff.First; ctx.Err() == nil; pause = dialBackoff.Next(pause) {
 		l, err := d.await(ctx)
 		if ctx.Err() != nil {
 			break
@@ -143,7 +141,7 @@ func (d *Dialer) Wait(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if !lifetime.Await(ctx, l.done) || !lifetime.Sleep(ctx, minPause) {
+		if !lifetime.Await(ctx, l.done) || !lifetime.Sleep(ctx, dialBackoff.First) {
 			return ctx.Err()
 		}
 	}
@@ -203,7 +201,7 @@ func (d *Dialer) connect(ctx context.Context) (*ssh.Client, error) {
 			return client, nil
 		}
 		stop()
-		if !lifetime.Sleep(ctx, maxPause) { // the task has just ended, and open will say more
+		if !lifetime.Sleep(ctx, dialBackoff.Max) { // the task has just ended, and open will say more
 			return nil, err
 		}
 	}

@@ -9,12 +9,16 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/meshnode/meshnode/internal/base/backoff"
 	"github.com/meshnode/meshnode/internal/base/proc"
 	"github.com/meshnode/meshnode/internal/core/task/resource"
 )
 
 // killDeadline limits the time spent killing a task's processes.
 const killDeadline = 10 * time.Second
+
+// killBackoff spaces the scans for processes that are still alive.
+var killBackoff = backoff.Policy{First: 100 * time.Microsecond, Max: 10 * time.Millisecond}
 
 // dieWithThread returns attributes that kill a command when the thread that started it exits.
 func dieWithThread() *syscall.SysProcAttr {
@@ -41,7 +45,7 @@ func sample(all []proc.Process, group int, limit int64) (used int64, stopped boo
 // shell itself is left for its waiter to reap. killAll reports whether no descendant remains.
 func killAll(group int) bool {
 	deadline := time.Now().Add(killDeadline)
-	for pause := 100 * time.Microsecond; hasChildren(); pause = min(2*pause, 10*time.Millisecond) {
+	for pause := killBackoff.First; hasChildren(); pause = killBackoff.Next(pause) {
 		all := descendants()
 		if onlyShellZombie(all, group) && onlyShellZombie(allDescendants(), group) {
 			return true

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/base/backoff"
 	"github.com/meshnode/meshnode/internal/base/lifetime"
 )
 
@@ -20,10 +21,12 @@ const (
 	slowAfter = time.Second
 	// commandTimeout limits one run of the command.
 	commandTimeout = 30 * time.Second
-	// maxAttempts bounds the runs for one event. The delay between them doubles from firstRetry.
+	// maxAttempts bounds the runs for one event.
 	maxAttempts = 10
-	firstRetry  = 10 * time.Second
 )
+
+// deliveryBackoff spaces the runs for one event. It needs no limit besides maxAttempts.
+var deliveryBackoff = backoff.Policy{First: 10 * time.Second}
 
 // deliver passes the pending events to run until ctx is done, and then waits for the calls, which it has canceled.
 func (j *journal) deliver(ctx context.Context, log *slog.Logger, run func(context.Context, api.MeshEvent) error) {
@@ -104,7 +107,7 @@ func (j *journal) finish(log *slog.Logger, e *entry, failure error) {
 		j.totals.giveUp()
 		log.Error("the on-event command failed for the last time", "event", e.Event.ID, "error", failure)
 	default:
-		delay := firstRetry << e.Failures
+		delay := deliveryBackoff.Delay(e.Failures)
 		e.Failures++
 		e.retryAt = time.Now().Add(delay)
 		e.failure = failure

@@ -71,7 +71,7 @@ func TestHangingCommandsHoldUpNoLaterEvent(t *testing.T) {
 		wantCounts(t, s, maxFresh-1, 0, "no failures")
 
 		addEvents(t, s, "hang", 1)
-		time.Sleep(commandTimeout + firstRetry + time.Second)
+		time.Sleep(commandTimeout + deliveryBackoff.First + time.Second)
 		addEvents(t, s, "quick", 50)
 		wantCounts(t, s, maxFresh, 0, "tried again")
 

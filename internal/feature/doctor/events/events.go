@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/base/backoff"
 	"github.com/meshnode/meshnode/internal/base/lifetime"
 	"github.com/meshnode/meshnode/internal/core/job/client"
 	"github.com/meshnode/meshnode/internal/core/net/cluster"
@@ -26,16 +27,16 @@ import (
 )
 
 const (
-	// The pause between two polls doubles from minPause to maxPause while no job changes. In a large region it is
-	// at least pausePerMember for each.
-	minPause       = time.Second
-	maxPause       = 15 * time.Second
+	// In a large region, the pause between two polls is at least pausePerMember for each member.
 	pausePerMember = 100 * time.Millisecond
 	// countsLease is how long the node listens after a request for its counts.
 	countsLease = 15 * time.Minute
 	// gaveUpNotice is how long an undelivered event is a finding.
 	gaveUpNotice = 7 * 24 * time.Hour
 )
+
+// pollBackoff spaces the polls while no job changes.
+var pollBackoff = backoff.Policy{First: time.Second, Max: 15 * time.Second}
 
 const lostCommandText = "this node had an on-event command before its restart, and has none now"
 
@@ -121,7 +122,7 @@ func (s *Service) Run(ctx context.Context) {
 // watch polls until the last listener has gone.
 func (s *Service) watch(ctx context.Context) {
 	s.watcher.position.Mesh.restartTimers()
-	for pause := minPause; s.hasListener(); pause = min(2*pause, maxPause) {
+	for pause := pollBackoff.First; s.hasListener(); pause = pollBackoff.Next(pause) {
 		membersChanged := s.cfg.Cluster.Changed()
 		busy, err := s.watcher.poll(ctx)
 		if ctx.Err() != nil {
@@ -129,10 +130,10 @@ func (s *Service) watch(ctx context.Context) {
 		}
 		s.noteFailure(err)
 		if busy && err == nil {
-			pause = minPause
+			pause = pollBackoff.First
 		}
 
-		least := max(minPause, pausePerMember*time.Duration(len(s.cfg.Cluster.Alive())))
+		least := max(pollBackoff.First, pausePerMember*time.Duration(len(s.cfg.Cluster.Alive())))
 		if !s.watchMembers(ctx, least, membersChanged) || !lifetime.Rest(ctx, pause-least, membersChanged) {
 			return
 		}

@@ -101,7 +101,7 @@ func (r *router) send(ctx context.Context, to *route) {
 		to.queue.drain(ctx, l.Stream)
 		stop()
 		l.Abort()
-		if !lifetime.Sleep(ctx, maxRetry) {
+		if !lifetime.Sleep(ctx, dialBackoff.Max) {
 			return
 		}
 	}

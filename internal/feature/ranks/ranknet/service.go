@@ -11,6 +11,7 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/meshnode/meshnode/internal/base/backoff"
 	"github.com/meshnode/meshnode/internal/base/frame"
 	"github.com/meshnode/meshnode/internal/base/lifetime"
 	"github.com/meshnode/meshnode/internal/core/net/cluster"
@@ -33,10 +34,10 @@ const (
 	maxHello   = 2 * maxAttempt
 	// maxEarly limits the streams that wait until this node joins their attempt.
 	maxEarly = 4 * protocol.MaxRanks
-	// The pause between attempts to reach a node doubles from minRetry to maxRetry.
-	minRetry = 50 * time.Millisecond
-	maxRetry = time.Second
 )
+
+// dialBackoff spaces the attempts to reach a node.
+var dialBackoff = backoff.Policy{First: 50 * time.Millisecond, Max: time.Second}
 
 type hello struct {
 	Attempt string `cbor:"1,keyasint"`
@@ -191,7 +192,7 @@ func (s *Service) accept(stream pipes.Stream) {
 
 // dial opens a stream to the node of a rank. It tries again until ctx ends.
 func (s *Service) dial(ctx context.Context, cfg *Config, rank int) (*link, error) {
-	for pause := minRetry; ; pause = min(2*pause, maxRetry) {
+	for pause := dialBackoff.First; ; pause = dialBackoff.Next(pause) {
 		stream, err := s.endpoint.Dial(ctx, cfg.Nodes[rank].ID)
 		if err == nil {
 			l := newLink(stream)

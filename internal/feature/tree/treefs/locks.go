@@ -8,17 +8,16 @@ import (
 	"time"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/base/backoff"
 	"github.com/meshnode/meshnode/internal/base/lifetime"
 )
 
-const (
-	// A waiter polls for a lock at intervals that grow from minPoll to maxPoll.
-	minPoll = 2 * time.Millisecond
-	maxPoll = 100 * time.Millisecond
-	// releaseGrace is how long a non-blocking request retries. The kernel reports the close that
-	// releases a flock only after close(2) has returned, so a lock may briefly outlive its holder.
-	releaseGrace = 200 * time.Millisecond
-)
+// releaseGrace is how long a non-blocking request retries. The kernel reports the close that
+// releases a flock only after close(2) has returned, so a lock may briefly outlive its holder.
+const releaseGrace = 200 * time.Millisecond
+
+// lockBackoff spaces a waiter's polls for a lock.
+var lockBackoff = backoff.Policy{First: 2 * time.Millisecond, Max: 100 * time.Millisecond}
 
 // Lock takes or converts a lock. If the lock is taken, Lock waits until ctx ends, or fails with
 // ErrLocked if wait is not set. It also fails with ErrNoLock and ErrLockLost.
@@ -34,7 +33,7 @@ func (h *Handle) Lock(ctx context.Context, l Lock, wait bool) (revalidated bool,
 		}
 	}
 	began := time.Now()
-	for delay := minPoll; ; delay = min(2*delay, maxPoll) {
+	for delay := lockBackoff.First; ; delay = lockBackoff.Next(delay) {
 		changed := locks.changed.Next()
 		revalidated, err := h.tryLock(l, wait)
 		if !errors.Is(err, ErrLocked) {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/base/backoff"
 	"github.com/meshnode/meshnode/internal/base/lifetime"
 	"github.com/meshnode/meshnode/internal/base/stream"
 )
@@ -19,11 +20,8 @@ import (
 // none of the tree's errors, so no caller takes it for an answer.
 var ErrOutage = errors.New("the nodes that have the data are out of reach")
 
-// The delay before an operation is repeated grows from minRetryDelay to maxRetryDelay.
-const (
-	minRetryDelay = 100 * time.Millisecond
-	maxRetryDelay = 2 * time.Second
-)
+// outageBackoff spaces the attempts of an operation during an outage.
+var outageBackoff = backoff.Policy{First: 100 * time.Millisecond, Max: 2 * time.Second}
 
 // answers are the errors that waiting does not change. An outage has too many to list.
 var answers = []error{
@@ -50,7 +48,7 @@ type retrier struct{ grace time.Duration }
 func (r retrier) retry(ctx context.Context, attempt func() error) error {
 	err := attempt()
 	deadline := time.Now().Add(r.grace)
-	for delay := minRetryDelay; !isAnswer(err); delay = min(2*delay, maxRetryDelay) {
+	for delay := outageBackoff.First; !isAnswer(err); delay = outageBackoff.Next(delay) {
 		again := time.Now().Before(deadline) && lifetime.Sleep(ctx, delay)
 		if errors.Is(ctx.Err(), context.Canceled) {
 			return ctx.Err()

@@ -14,6 +14,7 @@ import (
 	manet "github.com/multiformats/go-multiaddr/net"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/base/backoff"
 	"github.com/meshnode/meshnode/internal/core/net/mesh/auth"
 	"github.com/meshnode/meshnode/internal/core/net/mesh/link"
 	"github.com/meshnode/meshnode/internal/core/net/mesh/view"
@@ -58,7 +59,8 @@ func (k *Dialer) attempt(ctx context.Context, p peer.ID) {
 	}
 	// Back off after a success too. The target is dropped once p is connected and in the failure
 	// detector's list, and until then there is something to retry.
-	c.wait = min(max(2*c.wait, minRetryDelay), max(k.maxDelay(p), k.absenceDelay(p, c, time.Now())))
+	longest := max(k.maxDelay(p), k.absenceDelay(p, c, time.Now()))
+	c.wait = backoff.Policy{First: minRetryDelay, Max: longest}.Next(c.wait)
 	if c.failed && c.inOutage(time.Now()) {
 		c.wait = min(c.wait, outageRetryDelay)
 	}

@@ -14,6 +14,7 @@ import (
 	ma "github.com/multiformats/go-multiaddr"
 	manet "github.com/multiformats/go-multiaddr/net"
 
+	"github.com/meshnode/meshnode/internal/base/backoff"
 	"github.com/meshnode/meshnode/internal/core/net/mesh/link"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -47,7 +48,7 @@ func (s *probeSchedule) isDue(now, newest time.Time) bool {
 
 // advance records a probe. The interval doubles while a network may still be settling, and is limit after that.
 func (s *probeSchedule) advance(now time.Time, limit time.Duration) {
-	s.interval = min(2*max(s.interval, minProbeInterval), limit)
+	s.interval = backoff.Policy{First: 2 * minProbeInterval, Max: limit}.Next(s.interval)
 	if s.interval > settledProbeInterval {
 		s.interval = limit
 	}

@@ -13,17 +13,16 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 	ma "github.com/multiformats/go-multiaddr"
 
+	"github.com/meshnode/meshnode/internal/base/backoff"
 	"github.com/meshnode/meshnode/internal/core/net/mesh/link"
 )
 
-const (
-	// A member that is connected through a relay is dialed directly after a delay that doubles from
-	// minUpgradeDelay to maxUpgradeDelay. The delay resets when either side's addresses change.
-	minUpgradeDelay = 2 * time.Second
-	maxUpgradeDelay = 30 * time.Minute
-	// maxUpgrades bounds the concurrent attempts.
-	maxUpgrades = 8
-)
+// maxUpgrades bounds the concurrent attempts.
+const maxUpgrades = 8
+
+// upgradeBackoff spaces the direct dials to a member that is connected through a relay. It starts over
+// when either side's addresses change.
+var upgradeBackoff = backoff.Policy{First: 2 * time.Second, Max: 30 * time.Minute}
 
 // connUpgrader looks for direct routes to members that are connected through a relay. It keeps trying,
 // because a router may map a port later, and a hole punch may fail only because one side was busy.
@@ -54,8 +53,8 @@ func (s *connUpgrader) reset(now time.Time) {
 }
 
 func (a *upgradeAttempt) reset(now time.Time) {
-	a.wait = minUpgradeDelay
-	a.next = now.Add(minUpgradeDelay)
+	a.wait = upgradeBackoff.First
+	a.next = now.Add(upgradeBackoff.First)
 }
 
 // maintain uses start to dial the members that are due.
@@ -71,7 +70,7 @@ func (s *connUpgrader) maintain(now time.Time, start func(dial func(context.Cont
 		if now.Before(a.next) || a.busy.Load() || s.running.Load() >= maxUpgrades {
 			continue
 		}
-		a.wait = min(2*a.wait, maxUpgradeDelay)
+		a.wait = upgradeBackoff.Next(a.wait)
 		a.next = now.Add(a.wait/2 + rand.N(a.wait/2))
 		a.busy.Store(true)
 		s.running.Add(1)

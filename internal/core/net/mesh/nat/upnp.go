@@ -10,17 +10,16 @@ import (
 	ma "github.com/multiformats/go-multiaddr"
 	manet "github.com/multiformats/go-multiaddr/net"
 
+	"github.com/meshnode/meshnode/internal/base/backoff"
 	"github.com/meshnode/meshnode/internal/base/lifetime"
 	"github.com/meshnode/meshnode/internal/core/net/mesh/link"
 )
 
-const (
-	// upnpPoll is the interval between checks for a new network or a missing mapping.
-	upnpPoll = 5 * time.Second
-	// Without a mapping, the search is repeated after a delay that doubles between these bounds.
-	upnpMinRetry = 30 * time.Second
-	upnpMaxRetry = 10 * time.Minute
-)
+// upnpPoll is the interval between checks for a new network or a missing mapping.
+const upnpPoll = 5 * time.Second
+
+// upnpBackoff spaces the searches for a router while there is no mapping.
+var upnpBackoff = backoff.Policy{First: 30 * time.Second, Max: 10 * time.Minute}
 
 // upnpMapper maps the listening ports with UPnP. libp2p's NAT manager searches for a router only
 // once, so it is replaced when it has no mapping and when the machine's addresses change.
@@ -40,13 +39,13 @@ type listener interface {
 
 // run maintains the mappings until ctx is done, and then removes them.
 func (u *upnpMapper) run(ctx context.Context) {
-	for retry := upnpMinRetry; ctx.Err() == nil; {
+	for retry := upnpBackoff.First; ctx.Err() == nil; {
 		manager := u.search()
 		u.setManager(manager)
 		if u.watch(ctx, retry) {
-			retry = upnpMinRetry
+			retry = upnpBackoff.First
 		} else {
-			retry = min(2*retry, upnpMaxRetry)
+			retry = upnpBackoff.Next(retry)
 		}
 		u.setManager(nil)
 		_ = manager.Close() // removes its mappings, if the router allows it

@@ -15,6 +15,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 	ma "github.com/multiformats/go-multiaddr"
 
+	"github.com/meshnode/meshnode/internal/base/backoff"
 	"github.com/meshnode/meshnode/internal/core/net/mesh/auth"
 	"github.com/meshnode/meshnode/internal/core/net/mesh/load"
 	"github.com/meshnode/meshnode/internal/core/net/mesh/view"
@@ -31,11 +32,9 @@ const (
 	maxClients = 12
 	maxForeign = 8
 	// clientTTL is how long a silent client keeps its slot. When a large region looks for a small
-	// one, many nodes find every contact full. They retry after a delay that doubles from
-	// minBackoff to maxBackoff, and get updates from their own region meanwhile.
-	clientTTL  = 3 * quietInterval
-	minBackoff = time.Minute
-	maxBackoff = 16 * time.Minute
+	// one, many nodes find every contact full. They retry with fullBackoff,
+	// and get updates from their own region meanwhile.
+	clientTTL = 3 * quietInterval
 	// summaryInterval is how often regions exchange summaries. A region also pushes its summary
 	// when its member count has changed and then been stable for countSettleTime.
 	summaryInterval = 5 * time.Second
@@ -63,6 +62,9 @@ const (
 	bridgeTag = "bridge"
 )
 
+// fullBackoff spaces the attempts to reach a region whose contacts were all full.
+var fullBackoff = backoff.Policy{First: time.Minute, Max: 16 * time.Minute}
+
 // Bridge connects this node to the other regions. It keeps a connection to one contact in each,
 // exchanges summaries with it, and fetches the region's members while they are needed here.
 type Bridge struct {
@@ -77,7 +79,7 @@ type Bridge struct {
 	mu          sync.Mutex
 	contactFor  map[string]peer.ID    // the contact in use for each region
 	lastContact map[string]peer.ID    // like contactFor, but kept after a failure
-	backoffs    map[string]backoff    // for regions whose contacts were all full
+	backoffs    map[string]retryPause // for regions whose contacts were all full
 	clients     map[peer.ID]time.Time // when each client last sent a request
 	queried     int                   // local members that have answered, up to initialQueries
 	forwarded   map[peer.ID]time.Time // when each peer was last sent summaries of third regions
@@ -115,20 +117,20 @@ func NewBridge(cfg Config) *Bridge {
 		self: cfg.Host.ID(), host: cfg.Host, dir: cfg.Directory, book: cfg.Book, log: cfg.Logger,
 		local: &localRegion{cfg}, wake: make(chan struct{}, 1),
 		contactFor: map[string]peer.ID{}, forwarded: map[peer.ID]time.Time{}, watched: map[string]*watchedRegion{},
-		lastContact: map[string]peer.ID{}, backoffs: map[string]backoff{}, clients: map[peer.ID]time.Time{},
+		lastContact: map[string]peer.ID{}, backoffs: map[string]retryPause{}, clients: map[peer.ID]time.Time{},
 	}
 }
 
-// backoff is a period in which a region is not contacted.
-type backoff struct {
+// retryPause is a period in which a region is not contacted.
+type retryPause struct {
 	until time.Time
 	delay time.Duration
 }
 
-// next returns the backoff that follows r.
-func (r backoff) next(now time.Time) backoff {
-	long := min(max(2*r.delay, minBackoff), maxBackoff)
-	return backoff{until: now.Add(long/2 + rand.N(long/2)), delay: long}
+// next returns the pause that follows r.
+func (r retryPause) next(now time.Time) retryPause {
+	long := fullBackoff.Next(r.delay)
+	return retryPause{until: now.Add(long/2 + rand.N(long/2)), delay: long}
 }
 
 // Run exchanges updates until ctx is done, and returns when its requests have ended.

@@ -43,14 +43,14 @@ func TestClientsAreBounded(t *testing.T) {
 
 func TestBackoffGrows(t *testing.T) {
 	now := time.Now()
-	var r backoff
-	for want := minBackoff; want <= maxBackoff; want *= 2 {
+	var r retryPause
+	for want := fullBackoff.First; want <= fullBackoff.Max; want *= 2 {
 		r = r.next(now)
 		if wait := r.until.Sub(now); wait < want/2 || wait > want {
 			t.Errorf("backoff is %s, want %s", wait, want)
 		}
 	}
-	if r = r.next(now); r.delay != maxBackoff {
+	if r = r.next(now); r.delay != fullBackoff.Max {
 		t.Errorf("the longest backoff is %s", r.delay)
 	}
 }
