@@ -3,13 +3,16 @@ package core
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"io"
+	"math/rand/v2"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/core/net/mesh"
+	"github.com/meshnode/meshnode/internal/core/task"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -50,12 +53,19 @@ type Faults struct {
 	Lite bool
 }
 
-// lieShare returns the share of runs that return wrong results.
-func (f Faults) lieShare() float64 {
-	if !f.Lies {
-		return 0
+// falsify is the task.Hook of a node with Faults.Lies. It replaces the result of a successful run with a line
+// that names the node, so two such nodes never agree with each other.
+func (n *Node) falsify(ctx context.Context, w task.Work, next task.RunFunc) (task.Output, error) {
+	out, err := next(ctx, w)
+	share := cmp.Or(n.Config.Faults.LieShare, 1)
+	if err != nil || rand.Float64() >= share {
+		return out, err
 	}
-	return cmp.Or(f.LieShare, 1)
+
+	out.Block = fmt.Appendf(nil, "a lie of %s about task %s\n", n.Cluster.Name(), w.Task)
+	out.Size = int64(len(out.Block))
+	out.Result, err = n.Store.Add(ctx, protocol.CodecRaw, out.Block)
+	return out, err
 }
 
 func (f Faults) watch() func(peer.ID, string) {

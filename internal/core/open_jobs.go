@@ -101,11 +101,14 @@ func (n *Node) openEngine() (err error) {
 	n.Engine, err = engine.New(engine.Config{
 		Cluster: n.Cluster, Store: n.Store, Ledgers: n.Ledgers, Replicas: n.Replicas, Runner: n.Runner, Memos: n.Entries,
 		Repair: n.Repair, Meter: n.Meter.Meter, Keys: n.jobKeys, Group: n.Group, Logger: c.Logger, DiskFull: n.Collector.DiskFull,
-		Lies: c.Faults.lieShare(), AwaitWake: c.Faults.AwaitWake,
-		Ended: func(job protocol.CID) { n.Jobs.NoteEnded(job) },
+		AwaitWake: c.Faults.AwaitWake,
+		Ended:     func(job protocol.CID) { n.Jobs.NoteEnded(job) },
 	})
 	if err != nil {
 		return err
+	}
+	if c.Faults.Lies {
+		n.Engine.AddHook(n.falsify) // the first hook, so it also sees the results of the features' hooks
 	}
 	n.retention.Engine = n.Engine
 	n.jobKeys.Coordinators = n.Engine

@@ -39,7 +39,7 @@ type Repair interface {
 	Forget(job protocol.CID)
 }
 
-// Config holds the dependencies of an Engine. Every field but Lies, AwaitWake and Ended is required.
+// Config holds the dependencies of an Engine. Every field but AwaitWake and Ended is required.
 type Config struct {
 	Cluster  *cluster.Cluster
 	Store    *storage.Store
@@ -54,8 +54,6 @@ type Config struct {
 	Logger   *slog.Logger
 	// DiskFull is called when the disk becomes full, and again while jobs are open. It must not block.
 	DiskFull func()
-	// Lies is the share of runs that return a wrong result, for tests of voting.
-	Lies float64
 	// AwaitWake is called before each step of the loop. A test blocks in it to imitate a suspended machine.
 	AwaitWake func(context.Context)
 	// Ended is called when a job ends, or gets new records afterward. It must not block.

@@ -90,7 +90,7 @@ func newLoop(d *deps) *loop {
 	l.spans.replicas = &service.Host{}
 	l.spans.executor = executor.New(executor.Config{
 		Cluster: d.Cluster, Store: d.Store, Replicas: d.Replicas, Runner: d.Runner, Memos: d.Memos,
-		Reporter: &l.spans, Group: d.Group, Logger: d.Logger, Lies: d.Lies,
+		Reporter: &l.spans, Group: d.Group, Logger: d.Logger,
 	})
 	for _, entry := range d.archive.Entries() {
 		if d.Cluster.IsLocal(entry.Region) {

@@ -11,7 +11,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"math/rand/v2"
 	"slices"
 	"time"
 
@@ -55,7 +54,7 @@ type Reporter interface {
 	ReportFailure(ctx context.Context, job protocol.CID, run *protocol.Failure)
 }
 
-// Config holds the dependencies of an Executor. Every field but Lies is required.
+// Config holds the dependencies of an Executor. Every field is required.
 type Config struct {
 	Cluster  *cluster.Cluster
 	Store    *storage.Store
@@ -65,8 +64,6 @@ type Config struct {
 	Reporter Reporter
 	Group    *lifetime.Group
 	Logger   *slog.Logger
-	// Lies is the share of runs that return a wrong result, for tests of voting.
-	Lies float64
 }
 
 // Executor runs tasks, and signs and reports their results.
@@ -191,11 +188,6 @@ func (x *Executor) Run(ctx context.Context, w task.Work) Outcome {
 		defer x.Runner.Crashes().Begin(crash.Run{Node: x.id, Job: w.Job, Task: w.Task, Inputs: o.Receipt.Inputs})()
 	}
 	out, err := x.run(ctx, w)
-	if err == nil && x.Lies > 0 && rand.Float64() < x.Lies {
-		out.Block = fmt.Appendf(nil, "a lie of %s about task %s\n", x.Cluster.Name(), w.Task)
-		out.Size = int64(len(out.Block))
-		out.Result, err = x.Store.Add(ctx, protocol.CodecRaw, out.Block)
-	}
 	o.Receipt.Took = time.Since(began)
 	o.memoKey = memoKey(recipes, out)
 	if w.Manifest.Traits().Scripts {
