@@ -81,8 +81,6 @@ func (c Call[Q, A]) DecodeAnswer(b []byte) (*A, error) {
 	return a, nil
 }
 
-// The functions below have no type parameters, so that a program need not have a copy of them for every RPC.
-
 // EncodeCall is like [Call.EncodeQuestion].
 func EncodeCall(number int, q any) []byte { return Encode(map[int]any{number: q}) }
 

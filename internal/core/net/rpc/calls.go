@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"reflect"
 	"sync"
 	"time"
 
@@ -35,51 +34,40 @@ const (
 // called before Start. It panics if another call has the same number or name, because requests
 // would reach the wrong handler.
 func Handle[Q protocol.Question, A protocol.Answer](w *Wire, c protocol.Call[Q, A], f func(ctx context.Context, from peer.ID, q *Q) (*A, error)) {
-	serve := func(ctx context.Context, from peer.ID, q any) (any, error) {
+	for number, other := range w.handlers {
+		if number == c.Number || other.name == c.Name {
+			panic(fmt.Sprintf("the calls %s and %s have the numbers %d and %d: each needs a name and a number of its own",
+				other.name, c.Name, number, c.Number))
+		}
+	}
+
+	decode := func(question []byte) (any, error) { return c.DecodeQuestion(question) }
+	answer := func(ctx context.Context, from peer.ID, q any) any {
+		by := w.cfg.About()
 		a, err := f(ctx, from, q.(*Q))
 		if a == nil {
 			a = new(A)
 		}
-		return a, err
-	}
-	w.register(c.Number, &handler{name: c.Name, question: reflect.TypeFor[Q](), serve: serve})
-}
 
-func (w *Wire) register(number int, h *handler) {
-	for taken, other := range w.handlers {
-		if taken == number || other.name == h.name {
-			panic(fmt.Sprintf("the calls %s and %s have the numbers %d and %d: each needs a name and a number of its own",
-				other.name, h.name, taken, number))
+		header := protocol.By(a)
+		by.Full = header.Full || errors.Is(err, disk.ErrFull)
+		if err != nil {
+			w.cfg.Refused(CauseOf(err))
+			by.Error = protocol.Cut(err.Error(), protocol.MaxText)
 		}
+		*header = by
+		return a
 	}
-	w.handlers[number] = h
+	w.handlers[c.Number] = &handler{name: c.Name, decode: decode, answer: answer}
 }
 
-// handler serves one call. It has no type parameters, because the compiler would copy its code for every call.
+// handler serves one protocol.Call[Q, A]. It has no type parameters, so that one map can hold all handlers.
 type handler struct {
-	name     string
-	question reflect.Type
-	// serve takes and returns pointers. The answer is never nil.
-	serve func(ctx context.Context, from peer.ID, q any) (answer any, err error)
-}
-
-func (h *handler) decode(question []byte) (q any, err error) {
-	q = reflect.New(h.question).Interface()
-	return q, protocol.DecodeQuestionInto(h.name, question, q)
-}
-
-// answer runs a handler, and fills in the header of its answer.
-func (w *Wire) answer(ctx context.Context, h *handler, from peer.ID, q any) any {
-	by := w.cfg.About()
-	a, err := h.serve(ctx, from, q)
-	header := protocol.HeaderOf(a)
-	by.Full = header.Full || errors.Is(err, disk.ErrFull)
-	if err != nil {
-		w.cfg.Refused(CauseOf(err))
-		by.Error = protocol.Cut(err.Error(), protocol.MaxText)
-	}
-	*header = by
-	return a
+	name string
+	// decode returns a *Q.
+	decode func(question []byte) (any, error)
+	// answer takes a *Q. It returns an *A that is never nil, with its header filled in.
+	answer func(ctx context.Context, from peer.ID, q any) any
 }
 
 // roundTripsPerCall is the most round trips that a call needs, including a new connection.
@@ -89,33 +77,27 @@ const roundTripsPerCall = 5
 // gone. The timeout is wait plus the time for the round trips. If the handler fails, Ask returns
 // its answer together with a RemoteError.
 func Ask[Q protocol.Question, A protocol.Answer](ctx context.Context, w *Wire, to peer.ID, c protocol.Call[Q, A], q *Q, wait time.Duration) (*A, error) {
-	answer, err := w.ask(ctx, to, c.Number, c.Name, q, new(A), wait)
-	a, _ := answer.(*A) // nil if none has arrived
-	return a, err
-}
-
-// ask is Ask without type parameters. It decodes the answer of another node into blank.
-func (w *Wire) ask(ctx context.Context, to peer.ID, number int, name string, q, blank any, wait time.Duration) (any, error) {
 	ctx, cancel := context.WithTimeout(ctx, wait+roundTripsPerCall*w.cfg.RoundTrip(to))
 	defer cancel()
 	if to == w.cfg.Host.ID() {
-		h := w.handlers[number]
-		if h == nil || h.name != name {
-			return nil, fmt.Errorf("this node does not answer %s", name)
+		h := w.handlers[c.Number]
+		if h == nil || h.name != c.Name {
+			return nil, fmt.Errorf("this node does not answer %s", c.Name)
 		}
 		defer w.onStall(cancel)()
-		return checkAnswer(w.answer(ctx, h, to, q))
+		return checkAnswer(h.answer(ctx, to, q).(*A))
 	}
 
-	frame, err := w.roundTrip(ctx, to, name, protocol.EncodeCall(number, q))
+	frame, err := w.roundTrip(ctx, to, c.Name, c.EncodeQuestion(q))
 	if err != nil {
 		return nil, fmt.Errorf("calling node %s: %w", to, err)
 	}
-	if err := protocol.DecodeAnswerInto(name, frame, blank); err != nil {
+	a, err := c.DecodeAnswer(frame)
+	if err != nil {
 		w.cfg.Refused(badFrame(err))
 		return nil, fmt.Errorf("calling node %s: %w", to, err)
 	}
-	return checkAnswer(blank)
+	return checkAnswer(a)
 }
 
 // Tell calls a node in the background and discards the answer.
@@ -153,8 +135,8 @@ type RemoteError string
 
 func (e RemoteError) Error() string { return string(e) }
 
-func checkAnswer(a any) (any, error) {
-	if why := protocol.HeaderOf(a).Error; why != "" {
+func checkAnswer[A protocol.Answer](a *A) (*A, error) {
+	if why := protocol.By(a).Error; why != "" {
 		return a, RemoteError(why)
 	}
 	return a, nil
@@ -247,7 +229,7 @@ func (w *Wire) open(frame []byte) (name string, answer func(context.Context, pee
 		return "", nil, fmt.Errorf("%w: this node does not support call %d; it may run an earlier release", protocol.ErrBounds, number)
 	}
 	q, err := h.decode(question)
-	answer = func(ctx context.Context, from peer.ID) any { return w.answer(ctx, h, from, q) }
+	answer = func(ctx context.Context, from peer.ID) any { return h.answer(ctx, from, q) }
 	return h.name, answer, err
 }
 
