@@ -47,11 +47,11 @@ func (s *Store) AdmitsCopies(ctx context.Context, roots []protocol.CID) error {
 	if claimed == 0 || s.Admits(ctx, claimed) == nil {
 		return nil
 	}
-	return s.Admits(ctx, missingBytes(ctx, s, roots)) // much of it may be here already
+	return s.Admits(ctx, s.missingBytes(ctx, roots)) // much of it may be here already
 }
 
 // missingBytes adds up what the stored blocks under roots claim for their missing links.
-func missingBytes(ctx context.Context, s *Store, roots []protocol.CID) (missing int64) {
+func (s *Store) missingBytes(ctx context.Context, roots []protocol.CID) (missing int64) {
 	seen := map[digest]bool{}
 	for todo := slices.Clone(roots); len(todo) > 0 && ctx.Err() == nil; {
 		links, sizes := claimsOf(ctx, s, todo[len(todo)-1])

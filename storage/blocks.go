@@ -268,7 +268,7 @@ func (s *Store) removeIf(ctx context.Context, c protocol.CID, condition func() (
 	_, gone, err = s.drop(ctx, c, condition)
 	s.usage.forget(digestOf(c))
 	if notJoined == nil {
-		tidyJoined(ctx, s)
+		s.tidyJoined(ctx)
 	}
 	return gone, err
 }

@@ -92,7 +92,7 @@ func (s *Store) CollectFunc(ctx context.Context, keep func() (Kept, error), o Co
 		err = fmt.Errorf("collecting in the store in %s: %w", s.dir, wrapFull(err))
 	}
 	if !o.DryRun {
-		tidyJoined(ctx, s)
+		s.tidyJoined(ctx)
 	}
 	return r.done, err
 }

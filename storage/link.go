@@ -202,7 +202,7 @@ func (k linker) link(path string) error {
 }
 
 // tidyJoined frees the space of the joined files that have lost leaves. The caller holds no block's lock.
-func tidyJoined(ctx context.Context, s *Store) {
+func (s *Store) tidyJoined(ctx context.Context) {
 	s.tidying.Lock()
 	defer s.tidying.Unlock()
 	// After a failure, a file goes on serving its other leaves, and the next collection tries again.
