@@ -10,8 +10,6 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 	"pgregory.net/rapid"
-
-	"github.com/meshnode/meshnode/protocol/internal/merkle"
 )
 
 func drawKey(t *rapid.T) Key {
@@ -80,7 +78,7 @@ func drawMessage(t *rapid.T, holders []peer.ID, receipts []SignedReceipt) Messag
 		return &Return{Job: job, Tasks: keys}
 	default:
 		have := rapid.SliceOfN(rapid.SliceOfN(rapid.Byte(), 1, 128), 1, MaxStages).Draw(t, "have")
-		return &Announce{Job: job, Have: have, Facts: []Digest{merkle.Leaf(nil)}, Reply: rapid.Bool().Draw(t, "reply")}
+		return &Announce{Job: job, Have: have, Facts: []Digest{merkleLeaf(nil)}, Reply: rapid.Bool().Draw(t, "reply")}
 	}
 }
 
@@ -214,7 +212,7 @@ func FuzzDecodeMessage(f *testing.F) {
 		&Stolen{Job: link("job"), From: worker, Tasks: []Key{{Stage: 1, Index: 2}}},
 		&Release{Job: link("job"), Tasks: []Key{{Stage: 1, Index: 2}}},
 		&Return{Job: link("job"), Tasks: []Key{{Stage: 1, Index: 2}}},
-		&Announce{Job: link("job"), Have: [][]byte{{1, 2}, nil}, Facts: []Digest{merkle.Leaf(nil)}},
+		&Announce{Job: link("job"), Have: [][]byte{{1, 2}, nil}, Facts: []Digest{merkleLeaf(nil)}},
 	} {
 		f.Add(EncodeMessage(m))
 	}

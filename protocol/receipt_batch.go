@@ -2,8 +2,6 @@ package protocol
 
 import (
 	"fmt"
-
-	"github.com/meshnode/meshnode/protocol/internal/merkle"
 )
 
 // Earlier releases signed receipts in batches. A signature covers the root of a Merkle tree over
@@ -24,7 +22,7 @@ func (s *SignedReceipt) inBatch() (*Receipt, []byte, error) {
 	if err := r.check(); err != nil {
 		return nil, nil, err
 	}
-	root, ok := merkle.Root(Digest(merkle.Leaf(s.Body)), s.Index, s.Of, s.Path)
+	root, ok := merkleRoot(merkleLeaf(s.Body), s.Index, s.Of, s.Path)
 	if !ok {
 		return nil, nil, fmt.Errorf("%w: its path does not fit its batch", ErrReceipt)
 	}

@@ -7,8 +7,6 @@ import (
 	"testing"
 
 	"github.com/libp2p/go-libp2p/core/crypto"
-
-	"github.com/meshnode/meshnode/protocol/internal/merkle"
 )
 
 // signBatch signs receipts as earlier releases did.
@@ -18,7 +16,7 @@ func signBatch(t testing.TB, receipts []Receipt, key crypto.PrivKey) Receipts {
 	leaves := make([]Digest, len(receipts))
 	for i, r := range receipts {
 		out[i] = SignedReceipt{Body: Encode(r), Index: i, Of: len(receipts), Block: r.Block}
-		leaves[i] = merkle.Leaf(out[i].Body)
+		leaves[i] = merkleLeaf(out[i].Body)
 	}
 	root, paths := merkleTree(leaves)
 	signed, err := sign(domainReceipts, batchBody(len(receipts), root), key)
@@ -47,7 +45,7 @@ func merkleTree(level []Digest) (root Digest, paths [][]Digest) {
 		}
 		var up []Digest
 		for i := 0; i+1 < len(level); i += 2 {
-			up = append(up, merkle.Node(level[i], level[i+1]))
+			up = append(up, merkleNode(level[i], level[i+1]))
 		}
 		if len(level)%2 == 1 {
 			up = append(up, level[len(level)-1])

@@ -9,8 +9,6 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/crypto"
 	"github.com/libp2p/go-libp2p/core/peer"
-
-	"github.com/meshnode/meshnode/protocol/internal/word"
 )
 
 // ErrToken is returned for an invalid or truncated token.
@@ -69,11 +67,11 @@ func (t Terms) NewToken(nodes int, chain *Chain, admin crypto.PrivKey, addrs, ro
 }
 
 // String encodes the token as a single word.
-func (t *Token) String() string { return word.Encode(Encode(t)) }
+func (t *Token) String() string { return encodeTokenText(Encode(t)) }
 
 // ParseToken reverses String, or returns ErrToken. It does not check expiry, which Redeem does.
 func ParseToken(s string) (*Token, error) {
-	b, err := word.Decode(s)
+	b, err := decodeTokenText(s)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrToken, err)
 	}
