@@ -106,7 +106,7 @@ func (sel *selector) askable(now time.Time, stage int, nodes []Node) (askable []
 		if n == nil || asked[id] || sel.space.bars(id) {
 			continue
 		}
-		if rule.room(n) > 0 || rule.keepsPlace(n) {
+		if rule.room(n) > 0 || rule.needsTicket(n) {
 			askable = append(askable, *n)
 		}
 	}

@@ -12,13 +12,13 @@ import (
 	"github.com/meshnode/meshnode/protocol"
 )
 
-// maxLineage bounds the jobs that Lineage returns.
+// maxLineage bounds how many jobs a search for earlier jobs visits.
 const maxLineage = 1024
 
-// Follows has the jobs that come directly before a job.
+// Follows lists the jobs that come directly before a job.
 type Follows struct {
-	Retries protocol.CID // zero unless the job is a retry
-	After   []protocol.CID
+	Retries protocol.CID   // the job that this job retries, or zero
+	After   []protocol.CID // the dependencies of this job, from --after
 }
 
 func (f Follows) jobs() []protocol.CID {
@@ -30,7 +30,9 @@ func (f Follows) jobs() []protocol.CID {
 
 func (d Dir) follows(job protocol.CID) Follows { return load[Follows](d.file(job, followsSuffix)) }
 
-// Lineage returns some jobs and all that they are known to follow, the nearest first.
+// Lineage returns the given jobs and all jobs that come before them, the nearest first. For example, if
+// job C runs after B, and B is a retry of A, the lineage of C is C, B, A. Lineage knows only the
+// dependencies and retries that were submitted from this directory.
 func (d Dir) Lineage(jobs []protocol.CID) []protocol.CID {
 	all := slices.Clone(jobs)
 	for i := 0; i < len(all); i++ {
@@ -43,8 +45,15 @@ func (d Dir) Lineage(jobs []protocol.CID) []protocol.CID {
 	return all
 }
 
-// LeftByFailures returns the versions that are still as the failed commands of a job have left them, in that job or in
-// those that it retries. They are no changes of the user's, unless the user has sent them to the job since.
+// LeftByFailures returns the versions that the directory has fetched from failed commands and still has
+// unchanged. It covers the given job and the earlier jobs that it retries. If several of these jobs
+// have returned a path, the latest job counts. A command counts as failed unless it is known to have
+// succeeded.
+//
+// A retry must not take these versions for the user's changes. For example, a command fails halfway
+// through out.csv, and the user fetches the partial file. LeftByFailures then returns out.csv. It omits
+// out.csv if the user has edited the file since, or has sent the partial file as an input of the given
+// job.
 func (d Dir) LeftByFailures(job protocol.CID) Versions {
 	sent := d.Sent(job)
 	left := Versions{}
@@ -65,49 +74,64 @@ func (d Dir) LeftByFailures(job protocol.CID) Versions {
 	return left
 }
 
-// Comparison relates the inputs of a new job to what the directory has fetched from that job's dependencies.
+// Comparison says how the inputs of a new job differ from the files that the directory has fetched from
+// the new job's dependencies.
 type Comparison struct {
-	// Overrides has the inputs that the user has changed since.
+	// Overrides lists the inputs that the user has changed since fetching them. A dependency's version of
+	// a file normally wins over the version that is sent, but these inputs win. For example, the user
+	// fetches config.json from job A, edits it, and submits job B after A. Overrides then lists
+	// config.json for A, so B gets the edited file.
 	Overrides protocol.Overrides
-	// Outdated has the sorted paths that are still as a failed attempt has left them, by the retry that has replaced that
-	// attempt. The directory has not fetched them from the retry.
+	// Outdated maps a retry to the sorted paths that are still as an earlier, failed attempt has left
+	// them, because the user has not fetched them from the retry. For example, the user fetches a partial
+	// out.csv from the failed job A, retries A as job R, and submits job B after R without fetching again.
+	// Outdated then lists out.csv for R, so that the caller can warn. It also lists an input of A that is
+	// still missing here because A has removed it.
 	Outdated map[protocol.CID][]string
 }
 
-// Compare compares the inputs of a job that comes after others. For each path, the nearest job from which it was fetched
-// counts. A version that any job has brought is no change of the user's.
+// Compare compares the inputs of a new job with the files that the directory has fetched from the jobs
+// in after, and from the jobs before them. It follows three rules:
+//   - For each path, only the nearest job from which the path was fetched counts. For example, if the
+//     new job runs after B, B ran after A, and model.bin was fetched from both, the file is compared
+//     with B's version.
+//   - A version that was fetched from any job is not a change by the user. For example, model.bin
+//     overrides nothing if the user has since replaced it by fetching from an unrelated job.
+//   - A retry also returns the files of the commands that had already succeeded. So if the user has
+//     edited such a file, the edit overrides both the first attempt and the retry.
 func (d Dir) Compare(after []protocol.CID, inputs Inputs) Comparison {
 	c := Comparison{Outdated: map[protocol.CID][]string{}}
 	allFetched := sync.OnceValue(d.allFetched)
 	seen := map[string]bool{}
-	retries := map[protocol.CID]protocol.CID{} // by the attempt that they have replaced
+	retries := map[protocol.CID]protocol.CID{} // maps a retried job to its latest retry
 
 	for _, job := range d.Lineage(after) {
 		retry, wasRetried := retries[job]
 		if attempt := d.follows(job).Retries; attempt.Defined() {
 			retries[attempt] = cmp.Or(retry, job)
 		}
-		var sentThen Inputs
+		var sentToAttempt Inputs
 		if wasRetried {
-			sentThen = d.Sent(job)
+			sentToAttempt = d.Sent(job)
 		}
 
-		var changed, kept []string // the latter are among the former, and the retry has returned them again
+		var changed []string     // the paths that the user has changed since fetching them from this job
+		var alsoInRetry []string // the changed paths that the job's retry returns too
 		fetched := d.Fetched(job)
 		for _, key := range slices.Sorted(maps.Keys(fetched)) {
 			_, isSent := inputs[key]
-			_, wasSent := sentThen[key]
-			matters := isSent || wasSent && fetched[key].Removed
+			_, wasSent := sentToAttempt[key]
+			isRelevant := isSent || wasSent && fetched[key].Removed
 			switch {
-			case seen[key] || !matters:
+			case seen[key] || !isRelevant:
 			case fetched[key].IsAt(d.Path(key)):
 				if wasRetried && !fetched[key].Succeeded {
 					c.Outdated[retry] = append(c.Outdated[retry], key)
 				}
-			case isSent && isNameable(key) && !d.HasAny(key, allFetched()):
+			case isSent && fitsManifest(key) && !d.HasAny(key, allFetched()):
 				changed = append(changed, key)
 				if wasRetried && fetched[key].Succeeded {
-					kept = append(kept, key)
+					alsoInRetry = append(alsoInRetry, key)
 				}
 			}
 			seen[key] = true
@@ -115,14 +139,15 @@ func (d Dir) Compare(after []protocol.CID, inputs Inputs) Comparison {
 		if len(changed) > 0 {
 			c.Overrides = append(c.Overrides, protocol.Override{Job: job, Paths: changed})
 		}
-		if len(kept) > 0 {
-			c.Overrides = append(c.Overrides, protocol.Override{Job: retry, Paths: kept})
+		if len(alsoInRetry) > 0 {
+			c.Overrides = append(c.Overrides, protocol.Override{Job: retry, Paths: alsoInRetry})
 		}
 	}
 	return c
 }
 
-// HasAny reports whether the path with a key has one of some fetched versions.
+// HasAny reports whether the local path with the given key is currently as one of the fetched versions
+// describes it. Each element of fetched holds the versions from one job.
 func (d Dir) HasAny(key string, fetched []Versions) bool {
 	return slices.ContainsFunc(fetched, func(versions Versions) bool {
 		version, exists := versions[key]
@@ -130,5 +155,6 @@ func (d Dir) HasAny(key string, fetched []Versions) bool {
 	})
 }
 
-// isNameable reports whether a manifest can have a key.
-func isNameable(key string) bool { return filepath.IsLocal(key) && utf8.ValidString(key) }
+// fitsManifest reports whether a job's manifest can list a key as an override. The key must be valid
+// UTF-8, and a path below the directory: "data/a.csv" fits, but "/etc/hosts" does not.
+func fitsManifest(key string) bool { return filepath.IsLocal(key) && utf8.ValidString(key) }

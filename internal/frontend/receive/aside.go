@@ -12,16 +12,26 @@ import (
 	"github.com/meshnode/meshnode/internal/frontend/project"
 )
 
-// What a task returns for a protected entry is set aside, whatever Receiver.Existing says. So are the changes to a
-// project's .git if that is not here, because they are only a part of a repository.
+// A job must not change the user's repositories, .env files or Python environments; protect.go finds
+// these protected entries. This file handles a change that would touch one. The Receiver sets the
+// task's version aside among the backups, whatever Receiver.Existing says. For example, if a task
+// returns .env and the user has a different .env, the user's file stays, and the task's file goes to
+// .meshnode-backup/TIME/returned/.env.
+//
+// Changes to the .git that a project has sent are set aside too, even if the receiving directory has no
+// .git. A task returns only the files that it has changed, and those alone would make a broken
+// repository.
 
-// asideDir is the directory among the backups that holds what was set aside.
+// asideDir is the subdirectory of a Receiver's backups that holds the returned files that were set
+// aside.
 const asideDir = "returned"
 
-// unseen is the comparison for a path of which a task knows no version.
-var unseen = knowsFunc(func(fs.FileInfo) knowledge { return unknown })
+// knowsNoVersion is the comparison for a local path that the task has never seen, such as a path below
+// asideDir.
+var knowsNoVersion = knowsFunc(func(fs.FileInfo) knowledge { return unknown })
 
-// check is guard.check with the Receiver's guard.
+// check returns the protected entry that a change would touch, or the zero value. It creates the
+// Receiver's guard on first use; see guard.check.
 func (r *Receiver) check(c change) protectedEntry {
 	if r.guard == nil {
 		r.guard = newGuard(r.Dir, &r.names)
@@ -29,7 +39,16 @@ func (r *Receiver) check(c change) protectedEntry {
 	return r.guard.check(c)
 }
 
-// protectedPart returns the entry that keeps a change in a command's report from being applied, if there is one.
+// protectedPart returns the protected entry that blocks a change in a command's report, or the zero
+// value if the change may be applied. For example, it returns the user's .git for a change to
+// .git/config.
+//
+// Only the user's own job can be exempt from the protection:
+//   - The job may change an entry that the user has handed over to it; see isHandedOver.
+//   - A job without the same paths may change the entries in subdirectories, such as clone/.git.
+//   - A job with the same paths loses its exemption for a file that the user has edited since sending
+//     it. For example, a project's change to the .env that it was sent is set aside if the user has
+//     edited .env while the job ran.
 func (r *Receiver) protectedPart(task *byContent) protectedEntry {
 	if git := r.sentRepository(task.file, task.to, task.Inputs); git != "" {
 		return protectedEntry{git, repository}
@@ -45,10 +64,19 @@ func (r *Receiver) protectedPart(task *byContent) protectedEntry {
 	return r.check(c)
 }
 
+// hasSamePaths reports whether the task saw its files at the same paths as the submitter, as the task
+// of a project or of a Slurm script does.
 func (r *Receiver) hasSamePaths(inputs Inputs) bool { return r.Project || inputs.HasSamePaths() }
 
-// isHandedOver reports whether the user's own job was sent a protected entry, or was asked to return it by name.
-// The latter does not count for a job with the same paths.
+// isHandedOver reports whether the user has handed a protected entry over to the user's own job, which
+// may then change it. There are two ways to hand an entry over:
+//   - The user names the entry in --return, as in --return .env. This does not count for a job with the
+//     same paths.
+//   - The user sends the entry as an input. Sending some file from inside it is not enough: an
+//     environment counts as sent only with its pyvenv.cfg or conda-meta, and a repository only with
+//     HEAD and either objects or commondir. A project's .git never counts as sent.
+//
+// If the job's inputs cannot be read, for example because they have expired, nothing is handed over.
 func (r *Receiver) isHandedOver(entry *byContent, kind protection) bool {
 	isProject, err := entry.Inputs.IsProject()
 	if err != nil {
@@ -65,30 +93,39 @@ func (r *Receiver) isHandedOver(entry *byContent, kind protection) bool {
 		return has(".")
 	case kind == environment:
 		return has("pyvenv.cfg") || has("conda-meta")
-	case isProject && filepath.Base(entry.to) == gitName: // it was sent without some of its files and settings
+	case isProject && filepath.Base(entry.to) == gitName: // a project sends its .git without some files and settings
 		return false
 	}
-	if sent := entry.find(); sent != nil && sent.Equals != nil { // a .git file
+	if sent := entry.find(); sent != nil && sent.Equals != nil { // .git was sent as a regular file, as in a submodule
 		return true
 	}
 	return has("HEAD") && (has("objects") || has("commondir"))
 }
 
-// sentRepository returns the path of the .git of a project that an entry is or belongs to, if the task got that.
-// Otherwise it returns "". Inputs may be nil.
+// sentRepository returns the local path of the .git that a returned entry is or belongs to, if a
+// project has sent that .git to the task. Otherwise it returns "". Inputs may be nil.
+//
+// For example, if a project's task commits and returns .git/refs/heads/main, the result is the path of
+// .git. If the task runs git clone and returns lib/.git/HEAD, the result is "", because the task has
+// created lib/.git itself.
 func (r *Receiver) sentRepository(f shellcmd.File, to string, inputs Inputs) string {
 	elements := strings.Split(f.Name, "/")
-	at := slices.Index(elements, gitName)
-	below := len(elements) - 1 - at
-	if at < 0 || f.New > below || !r.isOfProject(f, inputs) {
+	gitIndex := slices.Index(elements, gitName)
+	depth := len(elements) - 1 - gitIndex // 1 for .git/config
+	if gitIndex < 0 || f.New > depth || !r.isFromProject(f, inputs) {
 		return ""
 	}
-	return filepath.Join(to, strings.Repeat("../", below))
+	return filepath.Join(to, strings.Repeat("../", depth))
 }
 
-// isOfProject reports whether an entry comes from a project's task. A placed file or a removal does, unless
-// that is disproved.
-func (r *Receiver) isOfProject(f shellcmd.File, inputs Inputs) bool {
+// isFromProject reports whether a returned entry comes from a task that ran in a project.
+//
+// Unless Receiver.Project says so, the report is the first evidence. A project's worker marks each file
+// as Placed, so a file without that mark is not from a project. The mark proves nothing, because a
+// Slurm script's files have it too, and a removal may lack it. For marked files and for removals, the
+// job's inputs therefore decide. If the inputs are nil or cannot be read, for example because they have
+// expired, isFromProject assumes a project.
+func (r *Receiver) isFromProject(f shellcmd.File, inputs Inputs) bool {
 	switch {
 	case r.Project:
 		return true
@@ -101,14 +138,18 @@ func (r *Receiver) isOfProject(f shellcmd.File, inputs Inputs) bool {
 	return isProject || err != nil
 }
 
-// createProtected is like create for a change that would touch a protected entry. It reports the change, unless
-// that would have made no difference.
+// createProtected is like create for a change that would touch a protected entry. It never applies the
+// change: it sets a returned file, link or directory aside, and skips a removal. The user gets a
+// warning in both cases.
+//
+// It drops two kinds of changes without a warning: a change that makes no difference, such as a
+// returned .env that equals the local one, and a side effect of Git, such as a rewritten .git/index.
 func (r *Receiver) createProtected(f shellcmd.File, to, tag string, entry protectedEntry) (*pendingFile, error) {
-	// Even git status rewrites the index, and creates empty directories.
+	// Git rewrites the index and creates empty directories even when it only reads, as in git status.
 	isRewrittenIndex := filepath.Base(to) == "index" && (f.New == 0 || exists(to))
 	isIncidental := entry.kind == repository && (isRewrittenIndex || f.Folder)
-	hasContent := f.IsRegular() && !f.Removed // Python's pieces need a file to go to
-	if isIncidental && !hasContent || isAlreadySo(f, to) {
+	hasContent := f.IsRegular() && !f.Removed // a Python task sends content in pieces, which need a file
+	if isIncidental && !hasContent || changesNothing(f, to) {
 		return nil, nil
 	}
 	if f.Removed {
@@ -119,8 +160,9 @@ func (r *Receiver) createProtected(f shellcmd.File, to, tag string, entry protec
 		return r.openAside(f, to, r.withhold(f, to, entry))
 	}
 
-	// Only the whole content tells whether the file differs, and nothing may be created in the entry meanwhile.
-	p, err := r.begin(f, filepath.Join(r.Dir, project.BackupDir+".new"), tag+to, unseen)
+	// The file can be compared with the local one only when it is complete. Until then it goes to a temporary
+	// file in r.Dir, because not even a temporary file may appear inside the protected entry.
+	p, err := r.begin(f, filepath.Join(r.Dir, project.BackupDir+".new"), tag+to, knowsNoVersion)
 	if err != nil {
 		return nil, err
 	}
@@ -137,8 +179,10 @@ func (r *Receiver) createProtected(f shellcmd.File, to, tag string, entry protec
 	return p, nil
 }
 
-// isAlreadySo reports whether a removal, a directory or a link would change nothing.
-func isAlreadySo(f shellcmd.File, to string) bool {
+// changesNothing reports whether the local path already is as a returned removal, directory or link
+// would leave it. For example, the removal of a file that does not exist changes nothing. It returns
+// false for a regular file, whose content has yet to arrive.
+func changesNothing(f shellcmd.File, to string) bool {
 	switch {
 	case f.Removed:
 		return !exists(to)
@@ -150,7 +194,9 @@ func isAlreadySo(f shellcmd.File, to string) bool {
 	return err == nil && target == f.Link
 }
 
-// withhold notes that a returned entry is kept out of a protected one, and returns the directory that gets it.
+// withhold records that a returned entry is kept out of a protected entry, and returns the directory in
+// which to set it aside. The warning names each protected entry once: for example, changes to .git/HEAD
+// and .git/config both record .git.
 func (r *Receiver) withhold(f shellcmd.File, to string, entry protectedEntry) (aside string) {
 	name := entry.path
 	if fromDir, below := r.locate(filepath.Dir(name)); below {
@@ -159,7 +205,8 @@ func (r *Receiver) withhold(f shellcmd.File, to string, entry protectedEntry) (a
 	if !slices.Contains(r.withheld, name) {
 		r.withheld = append(r.withheld, name)
 	}
-	// A project returns all that changes, but another job returns only what its submitter needs.
+	// A project or a Slurm script returns whatever it has changed, so a warning is enough. Any other job
+	// returns only the files that its submitter asked for, so the fetch fails without them.
 	if r.Existing == Refuse && !r.Project && !f.Placed {
 		r.failed.add(to, "")
 	}
@@ -167,16 +214,18 @@ func (r *Receiver) withhold(f shellcmd.File, to string, entry protectedEntry) (a
 	return r.aside
 }
 
-// openAside is like open, but writes the entry below a directory among the backups.
+// openAside is like open, but writes the entry below aside, which is a directory among the backups.
 func (r *Receiver) openAside(f shellcmd.File, to, aside string) (*pendingFile, error) {
 	to, err := r.prepareAside(f, to, aside)
 	if err != nil {
 		return nil, err
 	}
-	return r.open(f, to, unseen)
+	return r.open(f, to, knowsNoVersion)
 }
 
-// prepareAside reserves the path of an entry below a directory among the backups, and returns it.
+// prepareAside reserves the path at which an entry is set aside, and returns that path. The entry keeps
+// its path from r.Dir: for example, DIR/.git/config becomes ASIDE/.git/config. An entry that belongs
+// outside r.Dir keeps the name under which the task has reported it.
 func (r *Receiver) prepareAside(f shellcmd.File, to, aside string) (string, error) {
 	name, below := r.relative(to)
 	if !below {

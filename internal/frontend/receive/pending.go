@@ -220,7 +220,7 @@ func (p *pendingFile) isRoutine(v versions) bool {
 	case v.local == localSent, v.local == localEqual:
 		return true
 	}
-	return isCommand && p.r.isOfProject(p.returned, command.Inputs)
+	return isCommand && p.r.isFromProject(p.returned, command.Inputs)
 }
 
 func isWorkingDir(dir string) bool {

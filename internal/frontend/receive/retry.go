@@ -74,7 +74,7 @@ func (r *Receiver) undo(sent Sent, key string, left dirrecord.Version) error {
 
 	create := func(f shellcmd.File) (io.WriteCloser, error) {
 		f.Was = start
-		f.Placed = r.isOfProject(shellcmd.File{Placed: true}, sent.Inputs)
+		f.Placed = r.isFromProject(shellcmd.File{Placed: true}, sent.Inputs)
 		return r.Merge(f, to, sent)
 	}
 	return r.postpone(to, original.Extract(entry.file.Name, create))
