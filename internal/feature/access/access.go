@@ -46,7 +46,7 @@ func New(n *core.Node, closed bool) *Service {
 // Feature connects the service to the mesh, and returns its feature.
 func (s *Service) Feature(host *commands.Host) core.Feature {
 	n := s.node
-	s.Finder.Endpoint = pipes.Listen(n.Cluster, n.Group, pipes.Protocols{Resumable: sshserver.Protocol}, s.serve)
+	s.Finder.Endpoint = pipes.Listen(n.Cluster, n.Group, sshserver.Protocol, s.serve)
 	rpc.Handle(n.Wire, sshserver.Call, s.Server.Describe)
 	s.Callers = caller.NewSet(s.Finder, n.Group)
 	replicas := n.Engine.ReplicaHost()

@@ -47,7 +47,7 @@ func dial(ctx context.Context, peers Peers, to peer.ID) (stream Stream, err erro
 
 // Listen connects a Service to the mesh, and sets its Peers. It must be called before the wire starts.
 func (s *Service) Listen(c *cluster.Cluster, group *lifetime.Group) {
-	endpoint := pipes.Listen(c, group, pipes.Protocols{Resumable: Protocol}, func(stream pipes.Stream) {
+	endpoint := pipes.Listen(c, group, Protocol, func(stream pipes.Stream) {
 		if leave, ok := group.Enter(); ok { // otherwise the endpoint aborts the stream
 			defer leave()
 			s.Serve(group.Context(), stream)

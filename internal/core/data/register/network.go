@@ -5,12 +5,10 @@ import (
 	"math/rand/v2"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
-	"github.com/meshnode/meshnode/internal/base/fanout"
 	"github.com/meshnode/meshnode/internal/core/data/register/consensus"
 	"github.com/meshnode/meshnode/internal/core/net/cluster"
 	"github.com/meshnode/meshnode/internal/core/net/mesh/view"
@@ -19,13 +17,12 @@ import (
 	"github.com/meshnode/meshnode/scheduler"
 )
 
-// maxParallel bounds the registers that are moved at once, and the members that are asked for their release.
+// maxParallel bounds the registers that are moved at once.
 const maxParallel = 16
 
 // network sends the calls of machines.
 type network struct {
-	cluster    *cluster.Cluster
-	supporting sync.Map // peer.ID -> the boot in which the member was found to know epochs
+	cluster *cluster.Cluster
 }
 
 func (n *network) env(token string) consensus.Env {
@@ -48,10 +45,8 @@ func (n *network) drive(ctx context.Context, m consensus.Machine, wait time.Dura
 func (n *network) send(ctx context.Context, call *consensus.Call, wait time.Duration) *consensus.Response {
 	q := call.Request
 	switch {
-	case call.To == consensus.Members && q.Op == consensus.OpLocate:
-		return n.locate(ctx, q, min(wait, cluster.BroadcastWait))
 	case call.To == consensus.Members:
-		return n.support(ctx, q)
+		return n.locate(ctx, q, min(wait, cluster.BroadcastWait))
 	case q.Op == consensus.OpStatus:
 		wait = min(wait, rpc.CallWait)
 	}
@@ -103,32 +98,6 @@ func later(a, b *consensus.Response) *consensus.Response {
 		return b
 	}
 	return a
-}
-
-// support checks the release of the live members of this region that hold or may use a register. One that
-// does not respond is no obstacle, because sealed replicas refuse the requests of an earlier release.
-func (n *network) support(ctx context.Context, q *consensus.Request) *consensus.Response {
-	alive := n.cluster.Alive()
-	var outdated atomic.Bool
-	fanout.Each(maxParallel, n.cluster.Members(), func(_ int, m view.Member) {
-		concerned := m.ID == q.Config.Creator || q.Config.Has(m.ID) || n.cluster.HasRole(m.ID, protocol.RoleWork)
-		boot, known := n.supporting.Load(m.ID)
-		settled := known && boot == m.Boot || outdated.Load()
-		if settled || !concerned || !slices.Contains(alive, m.ID) {
-			return
-		}
-		r, err := rpc.Ask(ctx, n.cluster.Wire, m.ID, q.RPC(), q, rpc.CallWait)
-		switch {
-		case err == nil:
-			n.supporting.Store(m.ID, r.Boot)
-		case isUnsupported(r):
-			outdated.Store(true)
-		}
-	})
-	if outdated.Load() {
-		return &consensus.Response{Verdict: consensus.Outdated}
-	}
-	return &consensus.Response{}
 }
 
 // isUnsupported reports whether a node has answered an RPC without a handler, as an earlier release does.

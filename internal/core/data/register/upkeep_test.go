@@ -131,21 +131,6 @@ func TestDrainsShrinkARegisterAndNewNodesRestoreIt(t *testing.T) {
 	})
 }
 
-func TestNothingMovesWhileANodeLacksEpochs(t *testing.T) {
-	clustertest.Run(t, func(t *testing.T) {
-		m := start(t, 3, 2)
-		m.swap(0, "", "state")
-		m.add()
-		m.drain(0, 1, consensus.ErrOutdated)
-		m.expectVoters([]int{0, 1, 3}, 0, 1)
-		m.old = nil
-		m.Restart(2)
-		m.SetRoles(2, protocol.RoleWork)
-		m.drain(0, 0, nil)
-		m.expectVoters([]int{0, 1, 3}, 1, 3)
-	})
-}
-
 func TestReplicasWithoutOtherRolesReplaceADamagedOne(t *testing.T) {
 	clustertest.Run(t, func(t *testing.T) {
 		m := start(t, 4)

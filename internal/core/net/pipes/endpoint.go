@@ -43,17 +43,12 @@ func Flush(s Stream) {
 // ErrLost is the error of a stream that has ended without being closed.
 var ErrLost = errors.New("the stream to the other node was lost")
 
-// Protocols names a service on the wire.
-type Protocols struct {
-	Resumable libp2p.ID // each libp2p stream begins with a hello, and is a link of a resumable stream
-}
-
 // Endpoint opens and accepts the streams of one service, with any number of peers.
 type Endpoint struct {
-	cluster   *cluster.Cluster
-	group     *lifetime.Group
-	protocols Protocols
-	handle    func(Stream)
+	cluster  *cluster.Cluster
+	group    *lifetime.Group
+	protocol libp2p.ID // each libp2p stream begins with a hello, and is a link of a resumable stream
+	handle   func(Stream)
 
 	mu      sync.Mutex
 	streams map[streamKey]*stream
@@ -67,9 +62,9 @@ type streamKey struct {
 
 // Listen returns an Endpoint that calls handle in a new goroutine for each stream that a member opens.
 // It must be called before the wire starts. All streams are aborted when the group stops.
-func Listen(c *cluster.Cluster, group *lifetime.Group, protocols Protocols, handle func(Stream)) *Endpoint {
-	e := &Endpoint{cluster: c, group: group, protocols: protocols, handle: handle, streams: map[streamKey]*stream{}}
-	c.Wire.Accept(protocols.Resumable, e.accept)
+func Listen(c *cluster.Cluster, group *lifetime.Group, id libp2p.ID, handle func(Stream)) *Endpoint {
+	e := &Endpoint{cluster: c, group: group, protocol: id, handle: handle, streams: map[streamKey]*stream{}}
+	c.Wire.Accept(id, e.accept)
 	return e
 }
 
@@ -78,7 +73,7 @@ func (e *Endpoint) Dial(ctx context.Context, to peer.ID) (Stream, error) {
 	if to == e.cluster.ID() {
 		return e.dialSelf()
 	}
-	link, err := e.cluster.Wire.Open(ctx, to, e.protocols.Resumable)
+	link, err := e.cluster.Wire.Open(ctx, to, e.protocol)
 	if err != nil {
 		return nil, err
 	}

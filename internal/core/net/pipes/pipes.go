@@ -48,7 +48,7 @@ type Service struct {
 // New returns a Service and registers its stream handler.
 func New(c *cluster.Cluster, group *lifetime.Group) *Service {
 	s := &Service{cluster: c, group: group, offers: map[string]chan io.ReadWriteCloser{}}
-	s.endpoint = Listen(c, group, Protocols{Resumable: protocol.PipeProtocol2}, s.accept)
+	s.endpoint = Listen(c, group, protocol.PipeProtocol2, s.accept)
 	return s
 }
 

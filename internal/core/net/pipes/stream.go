@@ -206,7 +206,7 @@ func (e *Endpoint) ask(ctx context.Context, to peer.ID, h hello) (link network.S
 		// The mesh redials its region. Dials that overlap without a pause would share one stale result.
 		ctx = network.WithNoDial(ctx, "resuming")
 	}
-	link, err = e.cluster.Wire.Open(ctx, to, e.protocols.Resumable)
+	link, err = e.cluster.Wire.Open(ctx, to, e.protocol)
 	if err != nil {
 		return nil, 0, err
 	}
@@ -239,32 +239,4 @@ func (e *Endpoint) awaitSilence(ctx context.Context, p peer.ID) bool {
 		case <-changed:
 		}
 	}
-}
-
-// plainStream is a Stream to a node of an earlier release.
-type plainStream struct {
-	network.Stream
-	stop func() // stops watching the peer
-}
-
-func (e *Endpoint) plain(s network.Stream) Stream {
-	ctx, stop := context.WithCancel(e.group.Context())
-	go func() { // exits when ctx is done
-		if e.awaitSilence(ctx, s.Conn().RemotePeer()) || e.group.Err() != nil {
-			_ = s.Reset()
-		}
-	}()
-	return plainStream{s, stop}
-}
-
-func (s plainStream) Peer() peer.ID { return s.Conn().RemotePeer() }
-
-func (s plainStream) Close() error {
-	defer s.stop()
-	return s.Stream.Close()
-}
-
-func (s plainStream) Abort() {
-	s.stop()
-	_ = s.Reset()
 }

@@ -97,7 +97,7 @@ type Host struct {
 // New returns a Host and registers its stream handler.
 func New(cfg Config) *Host {
 	h := &Host{cfg: cfg, slots: map[uint64]*engine.Slot{}, engaged: map[peer.ID]int{}}
-	h.endpoint = pipes.Listen(cfg.Cluster, cfg.Group, pipes.Protocols{Resumable: protocol.PoolProtocol2}, h.serve)
+	h.endpoint = pipes.Listen(cfg.Cluster, cfg.Group, protocol.PoolProtocol2, h.serve)
 	cfg.Cluster.Wire.List(protocol.PoolProtocol)
 	return h
 }

@@ -93,7 +93,7 @@ func New(c *cluster.Cluster, group *lifetime.Group) *Service {
 		self: c.ID(), group: group, early: make(chan struct{}, maxEarly), candidates: machineCandidates,
 		networks: map[string]*Network{},
 	}
-	s.endpoint = pipes.Listen(c, group, pipes.Protocols{Resumable: Protocol}, s.accept)
+	s.endpoint = pipes.Listen(c, group, Protocol, s.accept)
 	return s
 }
 

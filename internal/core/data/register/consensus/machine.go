@@ -14,8 +14,7 @@ import (
 // ErrDeleted reports that no majority of the register's replicas will ever vote again.
 var ErrDeleted = fmt.Errorf("%w: the register has been deleted", api.ErrNotFound)
 
-// Members addresses a Call to the mesh. The response to a locate is the one with the newest Config.
-// The response to a support is Outdated if any node that may use the register refuses it.
+// Members addresses a locate to the mesh. The response is the one with the newest Config.
 const Members peer.ID = ""
 
 // Call is a request that a Machine wants sent.

@@ -23,7 +23,7 @@ const (
 	OpDelete  scheduler.Question = "delete"  // never vote in this epoch again
 	OpStatus  scheduler.Question = "status"  // like look, without the entry
 	OpLocate  scheduler.Question = "locate"  // return the newest Config that you know
-	OpSupport scheduler.Question = "support" // do nothing, which a release without epochs refuses
+	OpSupport scheduler.Question = "support" // do nothing; ae114bf3 and f4779dd9 ask this before they move a register
 	OpReserve scheduler.Question = "reserve" // create an idle record if you have none, and return its seat
 	OpInstall scheduler.Question = "install" // begin to vote in this epoch, with this entry
 	OpRetire  scheduler.Question = "retire"  // drop any earlier epoch, because a majority has installed this one
@@ -79,12 +79,11 @@ type Verdict uint8
 
 // The verdicts.
 const (
-	Done     Verdict = iota
-	Sealed           // it has accepted a seal, which may not be chosen; only for status and delete
-	Behind           // it has not installed the epoch yet
-	Moved            // it knows a later epoch, which Response.Config describes
-	Damaged          // it cannot read its record
-	Outdated         // some member runs a release without epochs; only for support
+	Done    Verdict = iota
+	Sealed          // it has accepted a seal, which may not be chosen; only for status and delete
+	Behind          // it has not installed the epoch yet
+	Moved           // it knows a later epoch, which Response.Config describes
+	Damaged         // it cannot read its record
 )
 
 // Response answers a Request.

@@ -173,18 +173,15 @@ func (s *sim) call(from *simNode, c *Call, answer func(*Response)) {
 		}
 	}
 	s.after(rpcTimeout, func() { once(nil) })
-	switch {
-	case c.To != Members:
+	if c.To != Members {
 		s.exchange(from, s.node(c.To), *c.Request, once)
-	case c.Request.Op == OpSupport:
-		s.after(time.Millisecond, func() { once(&Response{}) })
-	default:
-		found := responses{}
-		for _, to := range s.nodes {
-			s.exchange(from, to, *c.Request, func(r *Response) { found[to.id] = r })
-		}
-		s.after(100*time.Millisecond, func() { once(&Response{Config: new(found.newest(s.first))}) })
+		return
 	}
+	found := responses{}
+	for _, to := range s.nodes {
+		s.exchange(from, to, *c.Request, func(r *Response) { found[to.id] = r })
+	}
+	s.after(100*time.Millisecond, func() { once(&Response{Config: new(found.newest(s.first))}) })
 }
 
 func (s *sim) exchange(from, to *simNode, q Request, answer func(*Response)) {

@@ -10,9 +10,6 @@ import (
 	"github.com/meshnode/meshnode/protocol"
 )
 
-// ErrOutdated reports that a move did not begin, because a node would lose access to the register.
-var ErrOutdated = errors.New("a node runs a release that cannot follow replicas that move")
-
 // ErrDeleting reports that a move did not begin, because a deletion has reached some of the replicas.
 var ErrDeleting = errors.New("the register is being deleted")
 
@@ -20,7 +17,7 @@ var ErrDeleting = errors.New("the register is being deleted")
 // was interrupted, begins one if the view calls for it, and drops a record that is obsolete.
 //
 // Any number may run at once, on any nodes, and each may be abandoned at any point. One fails with
-// ErrOutdated, ErrDeleting, ErrNoSuccessor and api.ErrUnreachable, and should then be repeated later.
+// ErrDeleting, ErrNoSuccessor and api.ErrUnreachable, and should then be repeated later.
 type Upkeep struct {
 	rounds
 	own  *Record // as it was at the start
@@ -99,16 +96,7 @@ func (u *Upkeep) decide(now time.Time, _ responses) []*Call {
 	if u.status.count((*Response).deleted) > 0 { // a newcomer's record would outlive the deletion
 		return u.stay(now, ErrDeleting)
 	}
-	p, err := u.view.plan(u.Token, u.config, u.status)
-	if p == nil {
-		return u.stay(now, err)
-	}
-	return u.ask(now, []peer.ID{Members}, Request{Op: OpSupport}, func(now time.Time, rs responses) []*Call {
-		if !rs[Members].is(Done) {
-			return u.stay(now, ErrOutdated)
-		}
-		return u.reserve(now)
-	})
+	return u.reserve(now)
 }
 
 // stay ends the upkeep, unless a replica holds a seal. That may have been chosen, and blocks deletions
