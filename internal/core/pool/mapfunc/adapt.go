@@ -157,13 +157,12 @@ func (a adapter[In, Out]) mapLine(ctx context.Context, args jobArgs, item []byte
 		return nil, failed
 	}
 
-	// The output of a job that is not a map is text for any reader, and need not decode to the same type.
-	if isMap := len(args.First) > 0; !isMap {
-		if line, err := json.Marshal(out); err == nil && !value.MayHaveReplacedBytes(line) {
-			return line, nil
-		}
+	var line []byte
+	if isMap := len(args.First) > 0; isMap {
+		line, err = value.Encode(format, out)
+	} else {
+		line, err = value.EncodeText(a.loose, out)
 	}
-	line, err := value.Encode(format, out)
 	if err != nil {
 		return nil, encodingFailure(err)
 	}

@@ -54,7 +54,7 @@ type comparer struct {
 }
 
 func (c *comparer) values(a, b reflect.Value) *difference {
-	if c.format.Loose && encodesItself(a.Type(), c.format.First) {
+	if c.trusts(a) {
 		return nil
 	}
 	if same, decides := askType(a, b); decides {
@@ -81,6 +81,15 @@ func (c *comparer) values(a, b reflect.Value) *difference {
 		return c.structs(a, b)
 	}
 	return differenceUnless(a.Equal(b), a)
+}
+
+// trusts reports whether the format relies on a value's own methods. Even correct methods cannot keep JSON from
+// replacing invalid UTF-8.
+func (c *comparer) trusts(v reflect.Value) bool {
+	if !c.format.Loose || !encodesItself(v.Type(), c.format.First) {
+		return false
+	}
+	return c.format.First == CBOR || !losesBytes(v)
 }
 
 var timeType = reflect.TypeFor[time.Time]()

@@ -14,7 +14,7 @@ import (
 )
 
 // A plain type is one whose values both notations keep or refuse, so that they need not be decoded and compared. The
-// exception is a string in JSON; see MayHaveReplacedBytes. When in doubt, a type is not plain.
+// exception is a string in JSON; see losesBytes. When in doubt, a type is not plain.
 
 var plainTypes sync.Map // reflect.Type -> bool
 
@@ -29,7 +29,7 @@ func isPlain(t reflect.Type) bool {
 
 // isPlainWithin is isPlain for a type inside others.
 func isPlainWithin(t reflect.Type, around []reflect.Type) bool {
-	if hasOwnEncoding(t) || slices.Contains(around, t) {
+	if hasOwnEncoding(t) || hasNewerMethods(t) || slices.Contains(around, t) {
 		return false
 	}
 	around = append(slices.Clip(around), t)
@@ -93,6 +93,14 @@ func hasOwnEncoding(t reflect.Type) bool {
 	return t == reflect.TypeFor[json.Number]() || slices.ContainsFunc(slices.Concat(methodsIn[:]...), hasEither)
 }
 
+// hasNewerMethods reports whether a type has a method that encoding/json calls only since Go 1.27.
+func hasNewerMethods(t reflect.Type) bool {
+	pointer := reflect.PointerTo(t)
+	_, writes := pointer.MethodByName("MarshalJSONTo")
+	_, reads := pointer.MethodByName("UnmarshalJSONFrom")
+	return writes || reads || pointer.Implements(reflect.TypeFor[encoding.TextAppender]())
+}
+
 // encodesItself reports whether a type has both methods for a notation. Those of an embedded field do not count, because
 // they know nothing of the other fields.
 func encodesItself(t reflect.Type, n Notation) bool {
@@ -122,8 +130,7 @@ func isLeftOut(f reflect.StructField) bool {
 
 // isTooDeep reports whether the exported parts of v, at the given depth, go beyond what CBOR can hold.
 func isTooDeep(v reflect.Value, depth int) bool {
-	const stepsPerLevel = 3 // an interface, a pointer and a struct
-	if depth > stepsPerLevel*maxDepth {
+	if depth > maxSteps {
 		return true
 	}
 	if !v.IsValid() || isPlain(v.Type()) {

@@ -10,6 +10,8 @@
 //   - Nil and empty slices and maps are alike, and so are all NaNs.
 //   - A field with the tag json:"-" is left out on purpose.
 //
+// A mesh may mix builds of several releases of Go, so JSON is used only for values that all of them read alike.
+//
 // All functions are safe for concurrent use. A value must not change while it is encoded, even under a lock of its own.
 package value
 
@@ -107,15 +109,29 @@ func Encode[T any](f Format, v T) (data []byte, err error) {
 	if data, err = f.First.encode(&v); err != nil {
 		return nil, err
 	}
-	if plain && (f.First == CBOR || !MayHaveReplacedBytes(data)) {
+
+	if !plain || f.First == JSON && losesBytes(reflect.ValueOf(&v)) {
+		var copied T
+		if err := f.decode(data, &copied); err != nil {
+			return nil, err
+		}
+		if err := compare(f, &v, &copied); err != nil {
+			return nil, err
+		}
+	}
+	if f.First == JSON {
+		return data, checkPortable(reflect.ValueOf(&v))
+	}
+	return data, nil
+}
+
+// EncodeText encodes v as JSON for any reader, so the result need not decode to the type T. It fails like Encode if JSON
+// cannot hold v, or would replace bytes of it.
+func EncodeText[T any](loose bool, v T) ([]byte, error) {
+	if data, err := json.Marshal(v); err == nil && !losesBytes(reflect.ValueOf(v)) {
 		return data, nil
 	}
-
-	var copied T
-	if err := f.decode(data, &copied); err != nil {
-		return nil, err
-	}
-	return data, compare(f, &v, &copied)
+	return Encode(Format{First: JSON, Loose: loose}, v)
 }
 
 // Decode decodes a value in the format's first notation.
@@ -130,9 +146,6 @@ func Decode[T any](f Format, data []byte) (v T, err error) {
 	}
 	return v, nil
 }
-
-// MayHaveReplacedBytes reports whether encoding/json may have replaced invalid UTF-8 in its output.
-func MayHaveReplacedBytes(text []byte) bool { return bytes.Contains(text, []byte(`\ufffd`)) }
 
 func (n Notation) encode(v any) ([]byte, error) {
 	if n == JSON {
@@ -169,6 +182,9 @@ func (f Format) decode(data []byte, v any) (err error) {
 
 // maxDepth bounds the nesting of a value in CBOR.
 const maxDepth = 1000
+
+// maxSteps bounds a walk through a value. One level may take three steps: an interface, a pointer and a struct.
+const maxSteps = 3 * maxDepth
 
 // modes holds matching CBOR modes.
 var modes = func() (out struct {

@@ -1,0 +1,172 @@
+package value
+
+import (
+	"encoding/hex"
+	"encoding/json"
+	"fmt"
+	"reflect"
+	"strings"
+	"testing"
+	"time"
+)
+
+const latin1 = "caf\xe9.txt"
+
+// viaText has correct methods, whose text need not be UTF-8.
+type viaText struct{ name []byte }
+
+func (v viaText) MarshalText() ([]byte, error) { return v.name, nil }
+func (v *viaText) UnmarshalText(text []byte) error {
+	v.name = append([]byte(nil), text...)
+	return nil
+}
+
+// viaJSON passes its string to encoding/json.
+type viaJSON struct{ Name string }
+
+func (v viaJSON) MarshalJSON() ([]byte, error)     { return json.Marshal(v.Name) }
+func (v *viaJSON) UnmarshalJSON(data []byte) error { return json.Unmarshal(data, &v.Name) }
+
+// digest writes its bytes safely, and cannot be decoded.
+type digest string
+
+func (d digest) MarshalJSON() ([]byte, error) { return json.Marshal(hex.EncodeToString([]byte(d))) }
+
+// family contains itself, which its method hides.
+type family struct{ Parent, Child *family }
+
+func (*family) MarshalJSON() ([]byte, error) { return []byte("1"), nil }
+
+// redacted has a method that encoding/json calls only since Go 1.27.
+type redacted string
+
+func (redacted) AppendText(b []byte) ([]byte, error) { return append(b, "***"...), nil }
+
+func arrives[T any](t *testing.T, v T) {
+	t.Helper()
+	for _, f := range []Format{Exact, OfMap} {
+		data, err := Marshal(f, v)
+		if err != nil {
+			t.Errorf("%+v: %v", f, err)
+			continue
+		}
+		if got, err := Unmarshal[T](f, data); err != nil || !reflect.DeepEqual(got, v) {
+			t.Errorf("%+v: %#v arrives as %#v, %v", f, v, got, err)
+		}
+	}
+}
+
+func TestStringsArriveUnchanged(t *testing.T) {
+	for _, s := range []string{latin1, "\xff", "\xe2\x82", "\xed\xa0\x80", "\ufffd", "\ufffd\xff", `\ufffd`, "<\u2028\x00"} {
+		arrives(t, s)
+		arrives(t, &s)
+		arrives(t, [][1]string{{"a"}, {s}})
+		arrives(t, map[string]int{s: 1})
+		arrives(t, map[int]inner{1: {s}})
+		arrives(t, struct{ inner }{inner{s}})
+		arrives(t, []any{s})
+		arrives(t, viaText{[]byte(s)})
+		arrives(t, []viaJSON{{s}})
+		arrives(t, redacted(s))
+	}
+}
+
+func TestEncodeText(t *testing.T) {
+	cycle := &family{}
+	cycle.Parent, cycle.Child = cycle, cycle
+	type unreadable struct {
+		Text   string
+		Sum    digest
+		Cache  string `json:"-"`
+		hidden string
+	}
+
+	for _, loose := range []bool{false, true} {
+		for want, v := range map[string]any{
+			"null":                                 nil,
+			"1":                                    cycle,
+			"{\"Text\":\"\ufffd\",\"Sum\":\"ff\"}": unreadable{"\ufffd", "\xff", latin1, latin1},
+		} {
+			if got, err := EncodeText(loose, v); err != nil || string(got) != want {
+				t.Errorf("got %s and %v, want %s", got, err, want)
+			}
+		}
+		for _, v := range []any{
+			latin1, unreadable{Text: latin1}, map[digest]int{latin1: 1}, viaText{[]byte(latin1)}, &viaJSON{latin1},
+		} {
+			if got, err := EncodeText(loose, v); err == nil {
+				t.Errorf("%#v is written as %s", v, got)
+			}
+		}
+	}
+}
+
+func marshaled[T any](v T) string {
+	data, err := Marshal(Exact, v)
+	if err != nil {
+		return err.Error()
+	}
+	return string(data)
+}
+
+// TestEveryReleaseOfGoSendsTheSameBytes also shows that every release can read them. Those that start with \xff are CBOR.
+func TestEveryReleaseOfGoSendsTheSameBytes(t *testing.T) {
+	type sparse struct {
+		M map[float64]int `json:",omitempty"`
+		P *map[any]int
+	}
+	type embedding struct {
+		M map[string]int `json:",embed"`
+	}
+	type formatted struct {
+		B []byte `json:",format:hex"`
+	}
+	type quoted struct {
+		N int `json:"n'"`
+	}
+	type usual struct {
+		N     int       `json:"größe-1,string"`
+		Inner inner     `json:",inline"`
+		At    time.Time `json:"at,omitzero"`
+	}
+
+	for _, c := range []struct{ got, want string }{
+		{marshaled("<é\u2028\b\x7f\ufffd"), "\"\\u003cé\\u2028\\b\x7f\ufffd\""},
+		{marshaled([]float64{1e21, 1e-7, 0.1, 100}), `[1e+21,1e-7,0.1,100]`},
+		{marshaled(map[int][]byte{9: {1}, 10: nil}), `{"10":null,"9":"AQ=="}`},
+		{marshaled(usual{N: 1}), `{"größe-1":"1","Inner":{"Name":""}}`},
+		{marshaled(sparse{}), `{"P":null}`},
+		{marshaled(latin1), "\xff\x68" + latin1},
+		{marshaled(map[float32]int{1.5: 1}), "\xff\xa1\xfa\x3f\xc0\x00\x00\x01"},
+		{marshaled(map[float64]int(nil)), "\xff\xf6"},
+		{marshaled([]map[any]bool{{"a": true}}), "\xff\x81\xa1\x61a\xf5"},
+		{marshaled(embedding{map[string]int{"a": 1}}), "\xff\xa1\x61M\xa1\x61a\x01"},
+		{marshaled(formatted{[]byte{1}}), "\xff\xa1\x61B\x41\x01"},
+		{marshaled(quoted{1}), "\xff\xa1\x62n'\x01"},
+	} {
+		if c.got != c.want {
+			t.Errorf("got %+q, want %+q", c.got, c.want)
+		}
+	}
+}
+
+func BenchmarkMarshal(b *testing.B) {
+	type record struct {
+		ID         int
+		Name, Text string
+	}
+	numbers, records := make([]int, 1000), make([]record, 1000)
+	for i := range records {
+		records[i] = record{i, fmt.Sprint("name", i), strings.Repeat("text ", 20)}
+	}
+	b.Run("1000 numbers", func(b *testing.B) {
+		for b.Loop() {
+			_, _ = Marshal(OfMap, numbers)
+		}
+	})
+	b.Run("1000 records", func(b *testing.B) {
+		for b.Loop() {
+			_, _ = Marshal(OfMap, records)
+		}
+	})
+}
