@@ -45,7 +45,22 @@ const fakeJob = protocol.CID("job")
 // withService runs a test in virtual time, with ready replicas.
 func withService(t *testing.T, replicas int, h handler, test func(*testing.T, *fakeService)) {
 	serve := func(replica int, listener net.Listener) {
-		_ = http.Serve(listener, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { h(replica, w, r) }))
+		// Serve does not wait for its connections. After a request whose body was cut off, net/http lingers before
+		// it closes one, and virtual time stops when the test returns.
+		var open sync.WaitGroup
+		defer open.Wait()
+		server := &http.Server{
+			Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { h(replica, w, r) }),
+			ConnState: func(_ net.Conn, state http.ConnState) {
+				switch state {
+				case http.StateNew:
+					open.Add(1)
+				case http.StateClosed, http.StateHijacked:
+					open.Done()
+				}
+			},
+		}
+		_ = server.Serve(listener)
 	}
 	withServers(t, replicas, serve, test)
 }
@@ -54,11 +69,13 @@ func withService(t *testing.T, replicas int, h handler, test func(*testing.T, *f
 func withServers(t *testing.T, replicas int, serve func(int, net.Listener), test func(*testing.T, *fakeService)) {
 	synctest.Test(t, func(t *testing.T) {
 		s := &fakeService{t: t, group: lifetime.NewGroup(), ended: make(chan struct{}), view: api.ServiceView{Job: fakeJob, Port: 80, Check: "/"}}
+		var serving sync.WaitGroup
+		defer serving.Wait()
 		for i := range replicas {
 			server := &fakeServer{accepted: make(chan net.Conn), killed: make(chan struct{})}
 			s.servers = append(s.servers, server)
 			s.view.Replicas = append(s.view.Replicas, api.Replica{Task: strconv.Itoa(i), State: protocol.ReplicaReady})
-			go serve(i, server)
+			serving.Go(func() { serve(i, server) })
 		}
 		s.pool = NewPool(s.group, func(context.Context, string) (Service, error) { return s, nil })
 		dial := func(ctx context.Context, _, _ string) (net.Conn, error) { return s.pool.Dial(ctx, fakeJob, 0) }
