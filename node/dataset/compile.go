@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/meshnode/meshnode/internal/base/stabletext"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -213,7 +214,7 @@ func fingerprint(stages []*stage) []byte {
 		fmt.Fprintf(h, "stage %s %d %s width %d from %v beside %v into %d\n", s.name, s.mode, s.kind, s.width, numbers(s.from), numbers(s.beside), s.partitions)
 		for _, o := range append(s.fused, s.target) {
 			if o != nil {
-				fmt.Fprintf(h, "  %d %s %q of %v, %d partitions\n", o.id, o.name, o.label, o.elem, o.parts)
+				fmt.Fprintf(h, "  %d %s %s of %s, %d partitions\n", o.id, o.name, stabletext.Quote(o.label), stabletext.TypeName(o.elem), o.parts)
 			}
 		}
 	}

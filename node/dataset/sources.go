@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/meshnode/meshnode/internal/base/stabletext"
 	"github.com/meshnode/meshnode/internal/core/task/record"
 	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/protocol"
@@ -169,7 +170,7 @@ func From[T any](f *Flow, h Handle[T], opts ...Option) Set[T] {
 const headerMark = "meshnode dataset 1"
 
 func headerOf(o *op) record.Record {
-	return record.Record{Order: []byte(headerMark), Value: []byte(o.elem.String())}
+	return record.Record{Order: []byte(headerMark), Value: []byte(stabletext.TypeName(o.elem))}
 }
 
 func checkHeader(in *record.Reader, want record.Record) error {

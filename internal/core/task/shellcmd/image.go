@@ -3,6 +3,8 @@ package shellcmd
 import (
 	"strconv"
 	"strings"
+
+	"github.com/meshnode/meshnode/internal/base/stabletext"
 )
 
 // EntryPoint is the text of a command that runs the entry point of its job's image, with the image's CMD.
@@ -19,7 +21,7 @@ const ImageDigestVar = "MESHNODE_IMAGE_DIGEST"
 func EntryCommand(args []string) string {
 	words := []string{EntryPoint}
 	for _, arg := range args {
-		if quoted := strconv.Quote(arg); arg == "" || strings.ContainsAny(quoted, ` \`) {
+		if quoted := stabletext.Quote(arg); arg == "" || strings.ContainsAny(quoted, ` \`) {
 			arg = quoted
 		}
 		words = append(words, arg)

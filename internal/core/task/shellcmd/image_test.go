@@ -17,3 +17,12 @@ func TestEntryCommandKeepsItsArguments(t *testing.T) {
 		}
 	}
 }
+
+// TestIdentityIsTheSameInEveryBuild uses a character that is printable in Go 1.27, but not in Go 1.26.
+func TestIdentityIsTheSameInEveryBuild(t *testing.T) {
+	const want = "d44b97313b9a58029342581cd6c220a7"
+	c := &Command{Command: EntryCommand([]string{"é", "\U0001FAE9", "\xff"})}
+	if got := Identity(c, nil, [32]byte{}, ""); got != want {
+		t.Errorf("the identity of %s is %s, want %s", c.Command, got, want)
+	}
+}
