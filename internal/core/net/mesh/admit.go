@@ -78,9 +78,6 @@ func (m *Mesh) memberUp(p peer.ID, addrs []ma.Multiaddr) {
 // this node has never met, but no ephemeral ones that have departed.
 func (m *Mesh) Admitted() []api.Admission { return m.AdmittedSince(time.Now()) }
 
-// LegacyMembers returns the members that run an incompatible earlier release, and when each was last seen.
-func (m *Mesh) LegacyMembers() map[peer.ID]time.Time { return m.gate.LegacyPeers() }
-
 // Twin returns another node that runs with this node's identity, or nil.
 func (m *Mesh) Twin() *api.Twin { return m.duplicates.Twin() }
 
@@ -125,8 +122,14 @@ func (m *Mesh) disconnected(n network.Network, c network.Conn) {
 }
 
 // refused handles a member's refusal of this node. A joining node gives up, and an established one
-// continues with the other members.
+// continues with the other members. A member of an earlier release ends a join only if it is the inviter.
 func (m *Mesh) refused(err error) {
+	if older, ok := errors.AsType[*auth.RefusedError](err); ok && errors.Is(err, auth.ErrOlder) {
+		endsJoin := m.isJoining() && older.By == m.id.Chain.Inviter()
+		if !endsJoin {
+			return // refusedOlder has logged it
+		}
+	}
 	if m.isJoining() && !m.isWrongBootstrap(err) {
 		m.fail(fmt.Errorf("joining the mesh %s: %w", m.id.Mesh, err))
 		return

@@ -2,6 +2,7 @@ package mesh
 
 import (
 	"cmp"
+	"errors"
 	"slices"
 	"strings"
 	"time"
@@ -11,6 +12,7 @@ import (
 	libp2pproto "github.com/libp2p/go-libp2p/core/protocol"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/core/net/mesh/auth"
 	"github.com/meshnode/meshnode/internal/core/net/mesh/dial"
 	"github.com/meshnode/meshnode/internal/core/net/mesh/link"
 	"github.com/meshnode/meshnode/internal/core/net/mesh/region"
@@ -61,7 +63,7 @@ type Contact struct {
 type RejectedPeer struct {
 	ID  peer.ID
 	At  time.Time
-	Err error // wraps ErrSpent, ErrFull, protocol.ErrExpired, protocol.ErrWrongMesh or protocol.ErrNotMember
+	Err error // wraps ErrSpent, ErrFull, ErrOlder, protocol.ErrExpired, protocol.ErrWrongMesh or protocol.ErrNotMember
 }
 
 // maxRejected bounds the refused peers that are remembered.
@@ -79,6 +81,11 @@ func (m *Mesh) Health() Health {
 	m.mu.Lock()
 	h.Strays = slices.Clone(m.rejected)
 	m.mu.Unlock()
+	older := m.LegacyMembers()
+	h.Strays = slices.DeleteFunc(h.Strays, func(s RejectedPeer) bool {
+		_, isStillOlder := older[s.ID]
+		return errors.Is(s.Err, auth.ErrOlder) && !isStillOlder
+	})
 	return h
 }
 

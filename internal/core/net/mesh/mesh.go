@@ -119,6 +119,7 @@ func New(cfg Config) (*Mesh, error) {
 	m.departures.arrived.Store(time.Now().Unix())
 	m.view = view.New(id.ID, m.roster.IsMember)
 	m.view.Watch = cfg.Watch
+	m.view.Unproven = m.mayBeOlder
 	m.exits.ownAddrs, m.exits.onExit = m.machineAddrs, m.noteExited
 
 	if err := m.loadState(now); err != nil {
@@ -127,7 +128,7 @@ func New(cfg Config) (*Mesh, error) {
 	m.gate = &auth.Gate{
 		ID: id.ID, Self: auth.Hello{Mesh: id.Mesh, Chain: id.Chain.Encode(), Region: id.Region, Version: auth.ProtocolVersion},
 		Roster: m.roster, Admit: m.admit, VerifyLegacy: m.verifyLegacy, Refused: m.rejectedInbound, IsRemoved: m.isRemoved,
-		RefusedBy: m.refusedInbound,
+		RefusedBy: m.refusedInbound, Older: m.refusedOlder,
 		Removed:   func(proof []protocol.Signed) { m.revoker.Apply(proof) },
 		Connected: m.isConnected, Wrap: m.activity.Track,
 	}
@@ -149,7 +150,7 @@ func (m *Mesh) assemble() {
 	m.peopleSync = m.newSyncer(protocol.PeopleProtocol, m.people)
 	m.detector = swim.New(swim.Config{
 		Self: self, Region: m.id.Region, Calm: cfg.Calm, View: m.view, Roster: m.roster, Activity: &m.activity, Logger: m.log,
-		Meta: m.meta, IsLocal: m.isLocal, CheckRoom: m.checkRoom,
+		Meta: m.meta, IsLocal: m.isLocal, CheckAlive: m.checkAlive,
 		OnUp: m.memberUp, OnDown: func(p peer.ID) { m.dialer.Check(p) },
 	})
 	m.dialer = dial.New(dial.Config{

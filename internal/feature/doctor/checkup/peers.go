@@ -183,6 +183,11 @@ func admission(h mesh.Health, now time.Time) (out []Finding) {
 				formatDuration(now.Sub(s.At)), memberLabel("", s.ID)), "it stays out; meshnode member ls shows its removal"))
 			continue
 		}
+		if errors.Is(s.Err, auth.ErrOlder) {
+			out = append(out, problem("admission", Warn, fmt.Sprintf("a member that runs a release before %s was denied admission %s ago: %s",
+				auth.OldestRelease, formatDuration(now.Sub(s.At)), memberLabel("", s.ID)), updateHint))
+			continue
+		}
 		hint := "to admit it, create a new token with: meshnode invite"
 		if errors.Is(s.Err, protocol.ErrExpired) {
 			hint = compareClocksHint + "; if both are right, create a new token with: meshnode invite"

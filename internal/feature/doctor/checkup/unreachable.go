@@ -93,6 +93,9 @@ func portOf(addr string) string {
 	return "of that node"
 }
 
+// updateHint is the cure for a member of an unsupported release.
+const updateHint = "update meshnode there; the node rejoins automatically"
+
 // explainRejection explains why a member rejected this node.
 func explainRejection(err error) (text, hint string) {
 	const again = "join again in a new --dir, with a new token (meshnode invite on a member)"
@@ -104,7 +107,7 @@ func explainRejection(err error) (text, hint string) {
 	case errors.Is(err, auth.ErrSpent):
 		return text, "a token admits one node: " + again
 	case errors.Is(err, auth.ErrOlder):
-		return "it runs an earlier release of meshnode, which is incompatible with this one", "update meshnode there; the node rejoins automatically"
+		return "it runs an earlier release of meshnode, which is incompatible with this one", updateHint
 	case errors.Is(err, auth.ErrFull):
 		return text, "remove some members, or create a second mesh"
 	case errors.Is(err, protocol.ErrExpired):

@@ -2,6 +2,7 @@ package auth
 
 import (
 	"context"
+	"crypto/tls"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -119,6 +120,9 @@ type Gate struct {
 	// RefusedBy receives a *RefusedError when a member dials this node and then refuses it. It may
 	// be nil.
 	RefusedBy func(err error)
+	// Older is called whenever a member that has proved to run an earlier release is refused. first is false
+	// if that was known. It may be nil.
+	Older func(p peer.ID, first bool)
 	// Connected reports whether p is connected. Unless relayed is set, only direct connections
 	// count.
 	Connected func(p peer.ID, relayed bool) bool
@@ -164,11 +168,8 @@ func NewAdmission(g *Gate) tcphost.Security {
 }
 
 func (a *admission) SecureInbound(ctx context.Context, insecure net.Conn, p peer.ID) (sec.SecureConn, error) {
-	conn, err := tcphost.Coalesce(insecure, func(c net.Conn) (sec.SecureConn, error) { return a.SecureTransport.SecureInbound(ctx, c, p) })
-	if err != nil {
-		return nil, err
-	}
-	return a.exchange(ctx, conn, a.gate.inbound)
+	secure := func(c net.Conn) (sec.SecureConn, error) { return a.SecureTransport.SecureInbound(ctx, c, p) }
+	return a.exchange(ctx, insecure, secure, a.gate.inbound)
 }
 
 func (a *admission) SecureOutbound(ctx context.Context, insecure net.Conn, p peer.ID) (sec.SecureConn, error) {
@@ -176,20 +177,47 @@ func (a *admission) SecureOutbound(ctx context.Context, insecure net.Conn, p pee
 		_ = insecure.Close()
 		return nil, ErrConnected // skip the handshake, which is most of the cost
 	}
-	conn, err := tcphost.Coalesce(insecure, func(c net.Conn) (sec.SecureConn, error) { return a.SecureTransport.SecureOutbound(ctx, c, p) })
+	secure := func(c net.Conn) (sec.SecureConn, error) { return a.SecureTransport.SecureOutbound(ctx, c, p) }
+	return a.exchange(ctx, insecure, secure, a.gate.outbound)
+}
+
+// peerConn is a secured connection during the admission handshake.
+type peerConn struct {
+	net.Conn
+	// process tells the peer's processes apart. It is the signature of the TLS certificate, which each
+	// process makes for itself.
+	process string
+	version uint // from the peer's hello, once that is read
+}
+
+// processOf returns the process at the other end of a connection of tcphost.TLS.
+func processOf(conn sec.SecureConn) string {
+	state := conn.(interface{ ConnectionState() tls.ConnectionState }).ConnectionState()
+	return string(state.PeerCertificates[0].Signature)
+}
+
+// exchange secures a connection, and runs one side of the admission handshake under handshakeTimeout.
+func (a *admission) exchange(
+	ctx context.Context, insecure net.Conn, secure func(net.Conn) (sec.SecureConn, error), side func(*peerConn, peer.ID) error,
+) (sec.SecureConn, error) {
+	var remote peerConn
+	conn, err := tcphost.Coalesce(insecure, func(c net.Conn) (sec.SecureConn, error) {
+		secured, err := secure(c)
+		if err == nil {
+			remote.process = processOf(secured)
+		}
+		return secured, err
+	})
 	if err != nil {
 		return nil, err
 	}
-	return a.exchange(ctx, conn, a.gate.outbound)
-}
+	remote.Conn = conn
 
-// exchange runs one side of the admission handshake under handshakeTimeout.
-func (a *admission) exchange(ctx context.Context, conn sec.SecureConn, side func(net.Conn, peer.ID) error) (sec.SecureConn, error) {
 	stop := context.AfterFunc(ctx, func() { _ = conn.Close() })
 	defer stop()
-	err := conn.SetDeadline(time.Now().Add(handshakeTimeout))
+	err = conn.SetDeadline(time.Now().Add(handshakeTimeout))
 	if err == nil {
-		err = side(conn, conn.RemotePeer())
+		err = side(&remote, conn.RemotePeer())
 	}
 	if err == nil {
 		err = conn.SetDeadline(time.Time{})
@@ -198,14 +226,19 @@ func (a *admission) exchange(ctx context.Context, conn sec.SecureConn, side func
 		_ = conn.Close()
 		return nil, err
 	}
+
+	admitted := conn // conn must not change: the cancellation may be reading it
 	if a.gate.Wrap != nil {
-		return a.gate.Wrap(conn), nil // conn must not change: the cancellation may be reading it
+		admitted = a.gate.Wrap(conn)
 	}
-	return conn, nil
+	if remote.version == probedVersion {
+		return &unprovenConn{SecureConn: admitted, process: remote.process}, nil
+	}
+	return admitted, nil
 }
 
 // outbound runs the dialer's side of the handshake.
-func (g *Gate) outbound(conn net.Conn, p peer.ID) error {
+func (g *Gate) outbound(conn *peerConn, p peer.ID) error {
 	relayed := throughRelay(conn)
 	defer g.races.beginOutbound(p)()
 	if g.Connected(p, relayed) {
@@ -258,7 +291,8 @@ func (g *Gate) outbound(conn net.Conn, p peer.ID) error {
 	werr := writeHandshake(conn, verdictOf(err))
 	switch {
 	case errors.Is(err, ErrOlder):
-		return &RefusedError{By: p, Reason: ErrOlder, Text: "it runs an earlier release of meshnode: update it there"}
+		g.noteOlder(p, conn.process)
+		return refusedAsOlder(p)
 	case err != nil:
 		return &RejectedError{err}
 	}
@@ -267,7 +301,7 @@ func (g *Gate) outbound(conn net.Conn, p peer.ID) error {
 }
 
 // inbound runs the listener's side of the handshake.
-func (g *Gate) inbound(conn net.Conn, p peer.ID) error {
+func (g *Gate) inbound(conn *peerConn, p peer.ID) error {
 	var h Hello
 	if err := readHandshake(conn, &h); err != nil {
 		return err
@@ -275,6 +309,9 @@ func (g *Gate) inbound(conn net.Conn, p peer.ID) error {
 	err := g.checkAsking(conn, p, &h, replyV1{Verdict: verdict{Code: codeAncestors}})
 	if errors.Is(err, errAncestorsLacking) {
 		return err
+	}
+	if errors.Is(err, errUnsupported) {
+		g.noteOlder(p, conn.process)
 	}
 	if err != nil {
 		g.Refused(p, err)
@@ -325,24 +362,31 @@ func linger(conn net.Conn) {
 	}
 }
 
-func (g *Gate) check(p peer.ID, h *Hello) error {
+// check returns why p is refused, or nil. It notes the version of h in conn.
+func (g *Gate) check(conn *peerConn, p peer.ID, h *Hello) error {
 	if h == nil {
 		return fmt.Errorf("%w: no certificate was presented", protocol.ErrNotMember)
 	}
 	if h.Mesh != g.Self.Mesh {
 		return fmt.Errorf("%w: this one is %s", protocol.ErrWrongMesh, g.Self.Mesh)
 	}
-	if h.Version < ProtocolVersion {
+	conn.version = h.Version
+	if h.Version < probedVersion {
 		return g.refuseLegacy(p, h.Chain)
 	}
 	if err := protocol.CheckRegion(h.Region); err != nil {
 		return fmt.Errorf("%w: %w", protocol.ErrNotMember, err)
 	}
-	err := g.Admit(p, h)
-	if err == nil {
-		g.legacy.forget(p)
+	if err := g.Admit(p, h); err != nil {
+		return err
 	}
-	return err
+
+	if h.Version > probedVersion {
+		g.legacy.forget(p)
+	} else if g.hasFailedProbe(p, conn.process) {
+		return errUnsupported
+	}
+	return nil
 }
 
 // codeOlder is the verdict on a peer of an earlier release.
@@ -366,7 +410,8 @@ func verdictOf(err error) verdict {
 		return verdict{}
 	}
 	for code, reason := range reasons() {
-		if errors.Is(err, reason) {
+		// An unsupported release takes codeOlder for a request to dial again, and would not show the text.
+		if errors.Is(err, reason) && !errors.Is(err, errUnsupported) {
 			return verdict{Code: code, Text: protocol.Cut(err.Error(), maxReason)}
 		}
 	}

@@ -66,7 +66,7 @@ func TestHandshakeDetectsLegacyPeers(t *testing.T) {
 		defer here.Close()
 		done := make(chan struct{})
 		go func() { defer close(done); answer(there) }()
-		err := g.outbound(here, "other")
+		err := g.outbound(&peerConn{Conn: here}, "other")
 		_ = here.Close()
 		<-done
 		return err
@@ -89,7 +89,7 @@ func TestHandshakeDetectsLegacyPeers(t *testing.T) {
 	today := func(conn net.Conn) {
 		defer conn.Close()
 		other := newGate()
-		if err := other.inbound(conn, "self"); err != nil && !errors.Is(err, ErrOlder) {
+		if err := other.inbound(&peerConn{Conn: conn}, "self"); err != nil && !errors.Is(err, ErrOlder) {
 			t.Errorf("it does not let this node in: %v", err)
 		}
 	}
@@ -117,10 +117,10 @@ func TestLegacyMembersAreListed(t *testing.T) {
 		return err
 	}}
 	old := &Hello{Mesh: mesh, Chain: chain.Encode()}
-	if err := g.check(member, old); !errors.Is(err, ErrOlder) {
+	if err := g.check(&peerConn{}, member, old); !errors.Is(err, ErrOlder) {
 		t.Errorf("a member with a legacy hello: got %v, want ErrOlder", err)
 	}
-	if err := g.check(stranger, old); err == nil || errors.Is(err, ErrOlder) {
+	if err := g.check(&peerConn{}, stranger, old); err == nil || errors.Is(err, ErrOlder) {
 		t.Errorf("a stranger with a legacy hello: got %v", err)
 	}
 	if listed := g.LegacyPeers(); len(listed) != 1 || time.Since(listed[member]) > meshtest.Timeout {
@@ -146,10 +146,10 @@ func FuzzHandshake(f *testing.F) {
 			VerifyLegacy: func(peer.ID, []byte) error { return protocol.ErrNotMember },
 			Removed:      func([]protocol.Signed) {},
 		}
-		if g.inbound(scriptedConn{Reader: bytes.NewReader(b)}, self) == nil {
+		if g.inbound(&peerConn{Conn: scriptedConn{Reader: bytes.NewReader(b)}}, self) == nil {
 			t.Fatal("an inbound stranger was admitted")
 		}
-		if g.outbound(scriptedConn{Reader: bytes.NewReader(b)}, self) == nil {
+		if g.outbound(&peerConn{Conn: scriptedConn{Reader: bytes.NewReader(b)}}, self) == nil {
 			t.Fatal("a dialed stranger was admitted")
 		}
 	})

@@ -41,7 +41,7 @@ func (d *delegate) MergeRemoteState(b []byte, _ bool) {
 	d.cfg.View.Refresh(time.Now())
 }
 
-// NotifyAlive refuses members that are malformed or removed, or for which the region has no room.
+// NotifyAlive refuses members that are malformed or removed, or that fail Config.CheckAlive.
 func (d *delegate) NotifyAlive(n *memberlist.Node) error {
 	p, err := peer.Decode(n.Name)
 	if err != nil {
@@ -56,7 +56,7 @@ func (d *delegate) NotifyAlive(n *memberlist.Node) error {
 	if out := d.cfg.Roster.RemovalOf(p); out != nil {
 		return out
 	}
-	return d.cfg.CheckRoom(p)
+	return d.cfg.CheckAlive(p)
 }
 
 func (d *delegate) NotifyJoin(n *memberlist.Node) { d.up(n) }

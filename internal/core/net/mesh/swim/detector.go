@@ -70,8 +70,8 @@ type Config struct {
 	Meta func() view.Meta
 	// IsLocal reports whether a peer is a member of this region.
 	IsLocal func(peer.ID) bool
-	// CheckRoom returns an error if the region has no room for a peer.
-	CheckRoom func(peer.ID) error
+	// CheckAlive returns an error if a peer must not count as alive, for example because the region has no room for it.
+	CheckAlive func(peer.ID) error
 	// OnUp is called when another member comes up or changes its metadata.
 	OnUp func(peer.ID, []ma.Multiaddr)
 	// OnDown is called when another member is declared dead, even if this node contests that.

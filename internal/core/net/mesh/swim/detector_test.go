@@ -51,7 +51,7 @@ func startDetector(t *testing.T, h host.Host) *Detector {
 	everyone := func(peer.ID) bool { return true }
 	d := New(Config{
 		Self: h.ID(), Region: "here", View: view.New(h.ID(), everyone), Roster: auth.NewRoster(h.ID(), nil), Activity: &Activities{},
-		Meta: func() view.Meta { return view.Meta{Boot: 1} }, IsLocal: everyone, CheckRoom: func(peer.ID) error { return nil },
+		Meta: func() view.Meta { return view.Meta{Boot: 1} }, IsLocal: everyone, CheckAlive: func(peer.ID) error { return nil },
 		OnUp: func(peer.ID, []ma.Multiaddr) {}, OnDown: func(peer.ID) {}, Logger: slog.New(slog.DiscardHandler),
 	})
 	// The simulated hosts do not track their connections, so count packets as activity instead.
