@@ -182,3 +182,14 @@ func TestStoppingNodeIsNotOlder(t *testing.T) {
 		awaitAlive(t, 2, current, stopping)
 	})
 }
+
+func TestSupportedReleaseIsAdmittedThroughRelay(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		var open atomic.Bool
+		middle := start(t, outsideConfig(testConfig(t)))
+		current := start(t, behindFirewall(outsideConfig(joining(t, middle)), &open))
+		released := launchRelease(t, behindFirewall(outsideConfig(joining(t, middle)), &open), "0.4.0")
+		meshtest.Await(t, "a relayed connection", func() bool { return slices.Contains(current.Reachability().Relayed, released.ID()) })
+		awaitAlive(t, 3, middle, current, released)
+	})
+}
