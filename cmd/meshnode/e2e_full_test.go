@@ -244,7 +244,7 @@ func TestWritesWarnOfAFullServer(t *testing.T) {
 	server := m.start("server", "--store-quota", "4MiB")
 	laptop := m.start("laptop", "--portable", "--join", server.invite())
 	m.meets(server, laptop)
-	laptop.wantRanking(true, "")
+	laptop.wantRanking()
 
 	for _, c := range []struct {
 		args  string

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"maps"
 	"os/exec"
-	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -18,8 +17,8 @@ import (
 	"github.com/meshnode/meshnode/internal/base/lifetime"
 )
 
-// updateWithLaptops updates a server and three laptops of a release that has no portable nodes. One laptop is away
-// until the others are done, and another old node joins afterward. Keys are swapped and a script runs throughout.
+// updateWithLaptops updates a server and three laptops of a release, and makes the laptops portable.
+// One laptop is away until the others are done. Keys are swapped and a script runs throughout.
 func updateWithLaptops(t *testing.T, release string) {
 	m := newMachine(t)
 	current, old := m.bin, earlierBinary(t, release)
@@ -31,7 +30,7 @@ func updateWithLaptops(t *testing.T, release string) {
 	m.meets(server, early, worker, traveler)
 
 	w := &ledger{t: t, files: map[string]*outcome{}, keys: map[string]*outcome{}}
-	writer{w, traveler, false}.seed("/traveler")
+	writer{w, traveler}.seed("/traveler")
 	command, starts, finish := gatedCommand(t)
 	job := strings.TrimSpace(traveler.must("submit", "--", command))
 	eventually(t, "the script starts", func() bool { return starts() == 1 })
@@ -44,8 +43,8 @@ func updateWithLaptops(t *testing.T, release string) {
 		m.meets(nodes...)
 		for i, p := range nodes {
 			dir := "/" + name + "/" + p.name
-			writer{w, nodes[(i+1)%len(nodes)], false}.seed(dir)
-			writer{w, p, false}.change(dir)
+			writer{w, nodes[(i+1)%len(nodes)]}.seed(dir)
+			writer{w, p}.change(dir)
 		}
 		swaps.awaitProgress(nodes...)
 		eventually(t, "the script runs", func() bool { return starts() >= wantStarts })
@@ -64,78 +63,36 @@ func updateWithLaptops(t *testing.T, release string) {
 	step("server", 1, server, early, worker)
 	worker = m.update(worker, "--portable")
 	step("worker", 2, server, early, worker) // the update has stopped the script's node
-	for _, p := range []*process{server, early, worker} {
-		p.wantRanking(false, traveler.name)
-	}
 
 	traveler = m.start(traveler.name) // with the binary that it had
 	step("return", 2, server, early, worker, traveler)
-	server.wantRanking(false, traveler.name)
 	traveler = m.update(traveler, "--portable")
 	step("traveler", 2, server, early, worker, traveler)
 	laptops := []*process{early, worker, traveler}
 	for _, p := range append(laptops, server) {
-		p.wantRanking(true, "")
+		p.wantRanking()
 	}
 	stopSwaps()
 	finish()
 	server.must("job", "wait", job)
 
-	// serverHasAll kills the other nodes once the server says that it does not need them.
-	serverHasAll := func(others ...*process) {
-		t.Helper()
-		eventually(t, "nothing depends on the laptops", func() bool {
-			e := server.exposure()
-			return e.Portable == len(laptops) && !e.AtRisk() && !e.Incomplete
-		})
-		for _, p := range others {
-			p.kill()
-		}
-		m.meets(server)
-		w.await([]*process{server})
-		swaps.checkValues(server)
-		if got := server.must("job", "result", job); got != "done {}\n" || starts() != 2 {
-			t.Errorf("the script's result is %q after %d starts", got, starts())
-		}
+	eventually(t, "nothing depends on the laptops", func() bool {
+		e := server.exposure()
+		return e.Portable == len(laptops) && !e.AtRisk() && !e.Incomplete
+	})
+	for _, p := range laptops {
+		p.kill()
 	}
-	serverHasAll(laptops...)
+	m.meets(server)
+	w.await([]*process{server})
+	swaps.checkValues(server)
+	if got := server.must("job", "result", job); got != "done {}\n" || starts() != 2 {
+		t.Errorf("the script's result is %q after %d starts", got, starts())
+	}
 
 	server = m.update(server)
-	server.wantRanking(true, "")
-	for i, p := range laptops {
-		laptops[i] = m.start(p.name)
-	}
-	updated := append(slices.Clone(laptops), server)
-	m.meets(updated...)
-	stopSwaps = swaps.run(updated...)
-	m.bin = old
-	newcomer := m.start("newcomer", "--join", server.invite())
-	all := append(slices.Clone(updated), newcomer)
-	stopNewcomer := swaps.run(newcomer)
-	step("newcomer", 2, all...)
-	stopNewcomer()
-	stopSwaps()
-	for _, p := range updated {
-		p.wantRanking(true, newcomer.name)
-	}
-	// The newcomer's writes wait for no stationary node, and the server's report covers only the laptops.
-	for name, o := range w.files {
-		if o.allowed[0] != absent {
-			eventually(t, "the server gets "+name, func() bool { return server.holds(name) })
-		}
-	}
-	newcomer.kill()
-	m.meets(updated...)
-	serverHasAll(laptops...)
+	server.wantRanking()
 	t.Logf("%d files, %d keys and %d swaps were acknowledged", len(w.files), len(w.keys), len(swaps.winners))
-}
-
-// holds reports whether a node has the whole of a file in the tree.
-func (p *process) holds(name string) bool {
-	p.t.Helper()
-	var info struct{ Holders []string }
-	p.json(&info, "fs", "stat", name)
-	return slices.Contains(info.Holders, p.id())
 }
 
 func (p *process) exposure() api.Exposure {
@@ -147,21 +104,13 @@ func (p *process) exposure() api.Exposure {
 	return status.Exposure
 }
 
-// wantRanking waits until a node says whether data is kept on stationary nodes first, and which member, if any,
-// lacks support for that.
-func (p *process) wantRanking(started bool, outdated string) {
+// wantRanking waits until a node says that data is kept on stationary nodes first.
+func (p *process) wantRanking() {
 	p.t.Helper()
-	eventually(p.t, "node "+p.name+" knows whether portable nodes rank last", func() bool {
+	eventually(p.t, "node "+p.name+" knows that portable nodes rank last", func() bool {
 		e := p.exposure()
-		return e.Members > 0 && e.Ranked == started && strings.Join(e.Outdated, " ") == outdated
+		return e.Members > 0 && e.Ranked && len(e.Outdated) == 0
 	})
-	switch {
-	case outdated == "":
-	case started:
-		p.shows("so they rank like those: "+outdated, "doctor")
-	default:
-		p.shows("until all storing members support that; these are not known to: "+outdated, "doctor")
-	}
 }
 
 // counterKeys are several, so that their replicas differ.

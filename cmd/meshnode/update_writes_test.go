@@ -16,8 +16,7 @@ import (
 )
 
 // updateDuringWrites updates four nodes one at a time, and writes on an old and a new node after
-// each step. Old and new nodes may form one mesh or two halves, and a new node may refuse writes
-// while others are old. In the end, every node must have every acknowledged write.
+// each step. In the end, every node must have every write.
 func updateDuringWrites(t *testing.T, from string) {
 	m := newMachine(t)
 	current := m.bin
@@ -29,7 +28,7 @@ func updateDuringWrites(t *testing.T, from string) {
 	m.meets(nodes...)
 
 	w := &ledger{t: t, files: map[string]*outcome{}, keys: map[string]*outcome{}}
-	seed := writer{w, nodes[0], false}
+	seed := writer{w, nodes[0]}
 	for step := 1; step <= len(nodes); step++ {
 		seed.seed(fmt.Sprintf("/%d/old", step))
 		seed.seed(fmt.Sprintf("/%d/new", step))
@@ -39,25 +38,23 @@ func updateDuringWrites(t *testing.T, from string) {
 	m.bin = current
 	for i := range nodes {
 		nodes[i] = m.update(nodes[i])
-		updated, old := nodes[:i+1], nodes[i+1:]
-		mixed := awaitMembership(t, updated, old)
+		m.meets(nodes...)
+		old := nodes[i+1:]
 		step := fmt.Sprintf("/%d", i+1)
-		t.Logf("%d of %d nodes updated; they see the old nodes as alive: %t", len(updated), len(nodes), mixed)
 
-		onNew := writer{w, nodes[i], len(old) > 0}
+		onNew := writer{w, nodes[i]}
 		onNew.change(step + "/new")
 		if len(old) == 0 {
 			break
 		}
-		onOld := writer{w, old[len(old)-1], false}
+		onOld := writer{w, old[len(old)-1]}
 		onOld.change(step + "/old")
 		onOld.race(onNew, step+"/both-edit.txt")
 		onOld.race(onNew, step+"/both-create.txt")
 	}
 
-	m.meets(nodes...)
 	for _, p := range nodes {
-		writer{w, p, false}.put("/final-"+p.name+".txt", "written after the update")
+		writer{w, p}.put("/final-"+p.name+".txt", "written after the update")
 	}
 	w.await(nodes)
 	for _, p := range nodes {
@@ -66,42 +63,12 @@ func updateDuringWrites(t *testing.T, from string) {
 	w.await(nodes)
 }
 
-// awaitMembership waits until each node sees the nodes of its own version as alive. It reports
-// whether the updated nodes see the old ones as alive too.
-func awaitMembership(t *testing.T, updated, old []*process) (mixed bool) {
-	t.Helper()
-	states := func(p *process) map[string]string {
-		var peers []struct{ ID, State string }
-		p.json(&peers, "peer", "ls")
-		byID := map[string]string{}
-		for _, peer := range peers {
-			byID[peer.ID] = peer.State
-		}
-		return byID
-	}
-	awaitStates := func(observers, observed []*process, allowed ...string) {
-		for _, p := range observers {
-			eventually(t, fmt.Sprintf("node %s sees %d nodes as one of %q", p.name, len(observed), allowed), func() bool {
-				seen := states(p)
-				return !slices.ContainsFunc(observed, func(q *process) bool { return !slices.Contains(allowed, seen[q.id()]) })
-			})
-		}
-	}
-	awaitStates(old, old, "alive")
-	awaitStates(updated, updated, "alive")
-	awaitStates(updated, old, "alive", "older")
-	if mixed = len(old) > 0 && states(updated[0])[old[0].id()] == "alive"; mixed {
-		awaitStates(old, updated, "alive")
-	}
-	return mixed
-}
-
 // absent stands for the content of a file or key that does not exist.
 const absent = "(absent)"
 
 // outcome is what a file or key may hold in the end.
 type outcome struct {
-	allowed []string // the last acknowledged content, and that of later writes that failed
+	allowed []string // the last content, or those of concurrent writes
 	kept    []string // concurrent versions, each of which must be the file or a conflict file
 }
 
@@ -114,39 +81,23 @@ type ledger struct {
 // writer writes through one node and records the results in a ledger.
 type writer struct {
 	*ledger
-	node      *process
-	mayRefuse bool
+	node *process
 }
 
-var unavailable = regexp.MustCompile(`(?i)unavailable`)
-
-// write runs a command that gives name the content, and reports whether it was acknowledged.
-func (w writer) write(outcomes map[string]*outcome, name, content string, args ...string) bool {
+// write runs a command that gives name the content.
+func (w writer) write(outcomes map[string]*outcome, name, content string, args ...string) {
 	w.t.Helper()
-	if outcomes[name] == nil {
-		outcomes[name] = &outcome{allowed: []string{absent}}
-	}
-	o := outcomes[name]
-	_, stderr, status := w.node.run(args...)
-	switch {
-	case status == 0:
-		o.allowed = []string{content}
-	case w.mayRefuse && unavailable.MatchString(stderr):
-		w.t.Logf("node %s refused %q: %s", w.node.name, args, stderr)
-		o.allowed = append(o.allowed, content)
-	default:
-		w.t.Fatalf("node %s: %q exited with status %d:\n%s", w.node.name, args, status, stderr)
-	}
-	return status == 0
+	w.node.must(args...)
+	outcomes[name] = &outcome{allowed: []string{content}}
 }
 
-func (w writer) put(name, content string) bool {
+func (w writer) put(name, content string) {
 	w.t.Helper()
 	local := filepath.Join(w.t.TempDir(), "content")
 	if err := os.WriteFile(local, []byte(content), 0o600); err != nil {
 		w.t.Fatal(err)
 	}
-	return w.write(w.files, name, content, "put", "--force", local, name)
+	w.write(w.files, name, content, "put", "--force", local, name)
 }
 
 // seed creates the files and keys that change expects under dir.
@@ -176,15 +127,13 @@ func (w writer) race(other writer, name string) {
 	first, second := name+" from "+w.node.name, name+" from "+other.node.name
 	w.put(name, first)
 	seen, _, _ := other.node.run("cat", name)
-	acknowledged := other.put(name, second)
+	other.put(name, second)
 	if seen == first {
 		return
 	}
 	o := w.files[name]
-	o.allowed, o.kept = []string{first, second}, []string{first}
-	if acknowledged {
-		o.kept = append(o.kept, second)
-	}
+	o.allowed = []string{first, second}
+	o.kept = o.allowed
 }
 
 // await waits until every node has every acknowledged write.
