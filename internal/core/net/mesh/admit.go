@@ -54,6 +54,14 @@ func (m *Mesh) verifyLegacy(p peer.ID, chain []byte) error {
 	return err
 }
 
+// checkAlive returns an error if the failure detector must ignore the news that p is alive.
+func (m *Mesh) checkAlive(p peer.ID) error {
+	if m.gate.IsOlder(p) {
+		return auth.ErrOlder
+	}
+	return m.checkRoom(p)
+}
+
 // checkRoom returns an error that wraps ErrFull if this node's region has no room for p.
 func (m *Mesh) checkRoom(p peer.ID) error {
 	if state, _ := m.view.State(p); state == view.StateAlive || state == view.StateSuspect || m.view.NumUp() < m.cfg.RegionLimit {
@@ -127,7 +135,7 @@ func (m *Mesh) refused(err error) {
 	if older, ok := errors.AsType[*auth.RefusedError](err); ok && errors.Is(err, auth.ErrOlder) {
 		endsJoin := m.isJoining() && older.By == m.id.Chain.Inviter()
 		if !endsJoin {
-			return // refusedOlder has logged it
+			return // olderMembers has logged it
 		}
 	}
 	if m.isJoining() && !m.isWrongBootstrap(err) {
