@@ -59,7 +59,7 @@ func TestCheckersCatchMergeMutationsWithRanks(t *testing.T) {
 		invariant string
 		firstSeed uint64
 	}{
-		{endsWithoutVerdicts, "I17", 1},
+		{endsWithoutVerdicts, "I17", 35},
 		{neverReopen, "I18", 8},
 		{firstRanksKeepQuiet, "I18", 2231},
 		{latestRunWins, "I18", 9},
