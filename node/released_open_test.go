@@ -45,8 +45,14 @@ func TestReleasedOpenWork(t *testing.T) {
 	stop()
 
 	offset += time.Hour // the schedule's second run and the job in the image are due
+
+	// Without the laptop, the desk would hold its jobs for protocol.Grace. The laptop is paused, so that the desk
+	// runs them.
+	laptop, _ := startReleasedNode(t, "laptop", filepath.Join(dir, "..", "laptop"), offset)
+	must(t, laptop.Pause(ctx, 0))
 	n, _ = startReleasedStore(t, dir, offset)
 	awaitJobs(ctx, t, n, len(jobs))
+	must(t, laptop.Meet(ctx, n.Status().Addrs[0]))
 	serveSocket(t, n, dir)
 	must(t, n.Resume(ctx))
 
@@ -61,8 +67,7 @@ func TestReleasedOpenWork(t *testing.T) {
 	})
 	t.Run("ranks", func(t *testing.T) {
 		needsLabel(t, n, protocol.LabelRankNetwork)
-		laptop, _ := startReleasedNode(t, "laptop", filepath.Join(dir, "..", "laptop"), offset)
-		must(t, laptop.Meet(ctx, n.Status().Addrs[0]))
+		must(t, laptop.Resume(ctx))
 		report := awaitResult(ctx, t, n, jobs["ranks"])
 		wantText(t, report, "rank 0 of 2 started at step 1\nrank 0 of 2 started at step 4\n")
 		wantText(t, report, "rank 1 of 2 started at step 4\n")
