@@ -18,9 +18,11 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/lifetime"
+	"github.com/meshnode/meshnode/internal/core/data/replica"
 	"github.com/meshnode/meshnode/internal/testkit/needs"
 	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/storage"
 )
 
 // TestReleasedRunningWork opens a node directory in which release ae114bf3 left a joined file, an event journal,
@@ -33,6 +35,7 @@ func TestReleasedRunningWork(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 	defer cancel()
 
+	postponeCheckpointLeases(t, dir, -offset)
 	n, _ := startReleasedStore(t, dir, offset)
 	jobs := map[string]protocol.CID{}
 	for _, job := range awaitJobs(ctx, t, n, 4) {
@@ -49,6 +52,26 @@ func TestReleasedRunningWork(t *testing.T) {
 	})
 	t.Run("sticky", func(t *testing.T) { checkReleasedSticky(ctx, t, n) })
 	t.Run("preemptible", func(t *testing.T) { checkReleasedPreemptible(ctx, t, n, jobs["filler"]) })
+}
+
+// postponeCheckpointLeases adds the age of a node directory to the leases of its checkpoints. A collection
+// compares leases with the system's clock, which the offset of startReleasedStore does not shift.
+func postponeCheckpointLeases(t *testing.T, dir string, age time.Duration) {
+	t.Helper()
+	store, err := storage.Open(filepath.Join(dir, "store"))
+	must(t, err)
+	defer func() { must(t, store.Close()) }()
+
+	var leases []storage.Lease
+	err = store.LeasesUnder(replica.CheckpointLeasePrefix, func(l storage.Lease) error {
+		l.Until = l.Until.Add(age)
+		leases = append(leases, l)
+		return nil
+	})
+	if err != nil || len(leases) == 0 {
+		t.Fatalf("the store has %d leases of checkpoints: %v", len(leases), err)
+	}
+	must(t, store.LeaseAll(leases))
 }
 
 // checkReleasedJoinedFile reads the only pin after a collection. The store has its leaves only as one file.
