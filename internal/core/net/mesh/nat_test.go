@@ -15,7 +15,6 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/core/transport"
 	"github.com/libp2p/go-libp2p/p2p/protocol/circuitv2/client"
-	"github.com/libp2p/go-libp2p/p2p/protocol/circuitv2/relay"
 	ma "github.com/multiformats/go-multiaddr"
 	manet "github.com/multiformats/go-multiaddr/net"
 
@@ -23,6 +22,7 @@ import (
 	"github.com/meshnode/meshnode/internal/core/net/mesh/link"
 	"github.com/meshnode/meshnode/internal/core/net/mesh/meshtest"
 	"github.com/meshnode/meshnode/internal/core/net/mesh/nat"
+	"github.com/meshnode/meshnode/internal/core/net/mesh/relay"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -220,11 +220,8 @@ func TestStrangersAreRefusedThroughRelays(t *testing.T) {
 
 	ctx, cancel := context.WithTimeout(context.Background(), meshtest.Timeout)
 	defer cancel()
-	service, err := relay.New(openRelay, relay.WithInfiniteLimits())
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = service.Close() })
+	server := relay.NewServer(relay.ServerConfig{Host: openRelay, IsMember: func(peer.ID) bool { return true }})
+	t.Cleanup(server.Close)
 	info := peer.AddrInfo{ID: openRelay.ID(), Addrs: openRelay.Addrs()}
 	for _, h := range []host.Host{a.Host(), stranger} {
 		if err := h.Connect(ctx, info); err != nil {
@@ -235,7 +232,7 @@ func TestStrangersAreRefusedThroughRelays(t *testing.T) {
 		t.Fatal(err)
 	}
 	addrs := slices.DeleteFunc(openRelay.Network().ListenAddresses(), link.IsRelayed)
-	err = nat.ProbeAddr(ctx, stranger, addrs[0].Encapsulate(ma.StringCast("/p2p/"+openRelay.ID().String()+"/p2p-circuit")), a.ID())
+	err := nat.ProbeAddr(ctx, stranger, addrs[0].Encapsulate(ma.StringCast("/p2p/"+openRelay.ID().String()+"/p2p-circuit")), a.ID())
 	var refused *auth.RefusedError
 	if !errors.As(err, &refused) || refused.By != a.ID() || !errors.Is(err, protocol.ErrNotMember) {
 		t.Errorf("a stranger, through a relay: %v", err)
