@@ -184,8 +184,11 @@ var _ vfs.FS = (*lazyFS)(nil)
 
 // syncAll flushes blocks and logs to disk.
 func (s *Store) syncAll() error {
-	s.syncing.Lock()
-	defer s.syncing.Unlock()
+	return s.syncs.do(s.syncNow)
+}
+
+// syncNow is one flush. Calls must not overlap.
+func (s *Store) syncNow() error {
 	began := time.Now()
 	if err := errors.Join(s.meta.logs.sync(), s.raw.sync()); err != nil {
 		// Make the next Open treat the shutdown as unclean.

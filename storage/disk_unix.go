@@ -5,8 +5,8 @@ package storage
 import (
 	"errors"
 	"fmt"
+	"time"
 
-	"github.com/meshnode/meshnode/internal/base/disk"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -26,7 +26,7 @@ const fileReserve = 512 << 10
 // and the matching inodes are free, and the ballast is intact. If free space cannot be determined, it is
 // left to the write to fail.
 func (s *Store) freeBeyond(reserve int64) (int64, error) {
-	space, err := disk.SpaceOf(s.dir)
+	space, err := s.diskSpace.of(s.dir, time.Now())
 	switch {
 	case err != nil:
 		space.Free = protocol.MaxBytes

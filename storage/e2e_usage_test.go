@@ -6,13 +6,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"github.com/meshnode/meshnode/internal/core/data/dag/dagtest"
-	"github.com/meshnode/meshnode/protocol"
 	"os"
 	"path/filepath"
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/meshnode/meshnode/internal/core/data/dag/dagtest"
+	"github.com/meshnode/meshnode/protocol"
 )
 
 // TestCollectWithConcurrentWriters imports and reads files during continuous collections. No held

@@ -48,8 +48,9 @@ type Store struct {
 	disk   vfs.FS // the file system under meta
 	flush  *flusher
 
-	syncing sync.Mutex // serializes flushes
-	tidying sync.Mutex // serializes tidyJoined
+	diskSpace spaceCache
+	syncs     syncGroup
+	tidying   sync.Mutex // serializes tidyJoined
 
 	ballast      *ballast
 	repairedLogs []Mended // set by open
