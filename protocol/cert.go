@@ -254,7 +254,7 @@ func (c *Chain) verify(seen *Seen, above *Cert, mesh peer.ID, now time.Time) (*C
 		if err := cert.follows(above); err != nil {
 			return nil, err
 		}
-		if err := seen.verify(c.signedLinks()[i], above.Subject); err != nil {
+		if err := seen.verify(domainCert, c.signedLinks()[i], above.Subject); err != nil {
 			return nil, fmt.Errorf("%w: certificate %d: %w", ErrNotMember, i, err)
 		}
 		if err := cert.inDate(now, i == len(certs)-1); err != nil {

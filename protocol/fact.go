@@ -228,7 +228,10 @@ type Interruption struct {
 
 // SignFact sets f.By from the key and signs f. The fact's text may quote arbitrary program output,
 // so invalid UTF-8 is replaced. Otherwise the fact could not be decoded.
-func SignFact(f Fact, key crypto.PrivKey) (Signed, error) {
+func SignFact(f Fact, key crypto.PrivKey) (Signed, error) { return (*Seen)(nil).SignFact(f, key) }
+
+// SignFact is like the function, and remembers the signature.
+func (s *Seen) SignFact(f Fact, key crypto.PrivKey) (Signed, error) {
 	id, err := peer.IDFromPrivateKey(key)
 	if err != nil {
 		return Signed{}, fmt.Errorf("signing a fact: %w", err)
@@ -240,14 +243,19 @@ func SignFact(f Fact, key crypto.PrivKey) (Signed, error) {
 		run.Text = validUTF8(run.Text)
 		f.Run = &run
 	}
-	return sign(domainFact, Encode(f), key)
+	return s.sign(domainFact, Encode(f), key)
 }
 
 // validUTF8 replaces invalid UTF-8 without making text longer.
 func validUTF8(text string) string { return strings.ToValidUTF8(text, "?") }
 
 // OpenFact verifies a fact's bounds and signature and returns it, or ErrReceipt.
-func OpenFact(s Signed) (*Fact, error) {
+func OpenFact(s Signed) (*Fact, error) { return openFact(s, verify) }
+
+// OpenFact is like the function, but does not verify a signature again.
+func (s *Seen) OpenFact(signed Signed) (*Fact, error) { return openFact(signed, s.verify) }
+
+func openFact(s Signed, verify verifier) (*Fact, error) {
 	var f Fact
 	if len(s.Body) > 4*MaxText {
 		return nil, fmt.Errorf("%w: a fact of %d bytes", ErrReceipt, len(s.Body))

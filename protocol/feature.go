@@ -37,6 +37,8 @@ const (
 	FeatureCalls     // also ManifestDelayed
 	FeatureRestarts  // it keeps the claims of a node that has announced its restart
 	FeaturePeople    // it lets a node act for its owner's other nodes
+
+	FeatureSmallJobs // CommitSmallCall and Ack.Root
 )
 
 // features gives each feature its level. A node of levelLabeled states no level, so each of its features has a
@@ -74,6 +76,8 @@ var features = [...]struct {
 	FeatureCalls:     {level: LevelCalls},
 	FeatureRestarts:  {level: 2},
 	FeaturePeople:    {level: 2},
+
+	FeatureSmallJobs: {level: LevelSmallJobs},
 }
 
 // Label returns the label that a job requires in order to run only on nodes with the feature. It is empty if

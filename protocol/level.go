@@ -23,9 +23,11 @@ const (
 	LevelAttempts Level = 2
 	// LevelCalls is that of the nodes that run durable calls, read a CallHeader and obey Stage.Generates.
 	LevelCalls Level = 2
+	// LevelSmallJobs is that of the nodes that serve CommitSmallCall and confirm roots in an Ack.
+	LevelSmallJobs Level = 3
 
 	// CurrentLevel is that of this release.
-	CurrentLevel = LevelOverrides
+	CurrentLevel = LevelSmallJobs
 )
 
 // Label returns the label that a job requires in order to run only on nodes of at least this level.

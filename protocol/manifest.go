@@ -146,6 +146,11 @@ const (
 
 // SignManifest sets m.Submitter from the key and returns the manifest's signed form. See JobID.
 func SignManifest(m Manifest, key crypto.PrivKey) ([]byte, error) {
+	return (*Seen)(nil).SignManifest(m, key)
+}
+
+// SignManifest is like the function, and remembers the signature.
+func (s *Seen) SignManifest(m Manifest, key crypto.PrivKey) ([]byte, error) {
 	id, err := peer.IDFromPrivateKey(key)
 	if err != nil {
 		return nil, fmt.Errorf("signing a manifest: %w", err)
@@ -164,7 +169,7 @@ func SignManifest(m Manifest, key crypto.PrivKey) ([]byte, error) {
 	}
 	wire := m
 	wire.Stages = wireStages(m.Stages)
-	signed, err := sign(domainManifest, Encode(wire), key)
+	signed, err := s.sign(domainManifest, Encode(wire), key)
 	if err != nil {
 		return nil, err
 	}
@@ -205,12 +210,15 @@ func JobID(doc []byte) CID { return NewCID(CodecDagCBOR, doc) }
 
 // OpenManifest decodes a signed manifest and verifies its signature and bounds, or returns
 // ErrManifest.
-func OpenManifest(doc []byte) (*Manifest, error) { return openManifest(doc, true) }
+func OpenManifest(doc []byte) (*Manifest, error) { return openManifest(doc, verify) }
+
+// OpenManifest is like the function, but does not verify a signature again.
+func (s *Seen) OpenManifest(doc []byte) (*Manifest, error) { return openManifest(doc, s.verify) }
 
 // ReadManifest is like OpenManifest for a manifest that has been verified before. It ignores the signature.
-func ReadManifest(doc []byte) (*Manifest, error) { return openManifest(doc, false) }
+func ReadManifest(doc []byte) (*Manifest, error) { return openManifest(doc, trust) }
 
-func openManifest(doc []byte, mustVerify bool) (*Manifest, error) {
+func openManifest(doc []byte, verify verifier) (*Manifest, error) {
 	if len(doc) > MaxManifest {
 		return nil, fmt.Errorf("%w: %d bytes", ErrManifest, len(doc))
 	}
@@ -219,7 +227,7 @@ func openManifest(doc []byte, mustVerify bool) (*Manifest, error) {
 		return nil, fmt.Errorf("%w: %w", ErrManifest, err)
 	}
 	m, err := readManifest(signed.Body)
-	if err == nil && mustVerify {
+	if err == nil {
 		err = verify(domainManifest, signed, m.Submitter)
 	}
 	if err == nil {
@@ -397,6 +405,12 @@ func sign(domain string, body []byte, key crypto.PrivKey) (Signed, error) {
 
 // errSignature is wrapped by every signature verification error.
 var errSignature = errors.New("invalid signature")
+
+// verifier checks author's signature on a document.
+type verifier func(domain string, s Signed, author peer.ID) error
+
+// trust is the verifier for documents that were verified before they were stored.
+func trust(string, Signed, peer.ID) error { return nil }
 
 func verify(domain string, s Signed, author peer.ID) error {
 	key, err := author.ExtractPublicKey()

@@ -234,6 +234,8 @@ type Done struct {
 type Ack struct {
 	Job     CID      `cbor:"1,keyasint"`
 	Numbers []uint64 `cbor:"2,keyasint"`
+	// Root, if it is set, confirms that the sender has stored the job's whole result; see scheduler.Steward.Confirm.
+	Root CID `cbor:"3,keyasint,omitzero"`
 }
 
 // Announce tells a coordinator which results of a job the sender has, as one bitmap per stage. The

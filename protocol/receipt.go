@@ -154,6 +154,11 @@ const maxReport = MaxReceiptBatch * MaxTail
 
 // SignReceipts signs up to MaxReceiptBatch receipts of one worker and one job at once.
 func SignReceipts(receipts []Receipt, key crypto.PrivKey) ([]SignedReceipt, error) {
+	return (*Seen)(nil).SignReceipts(receipts, key)
+}
+
+// SignReceipts is like the function, and remembers the signature.
+func (s *Seen) SignReceipts(receipts []Receipt, key crypto.PrivKey) ([]SignedReceipt, error) {
 	if len(receipts) == 0 || len(receipts) > MaxReceiptBatch {
 		return nil, fmt.Errorf("%w: a report of %d", ErrReceipt, len(receipts))
 	}
@@ -164,7 +169,7 @@ func SignReceipts(receipts []Receipt, key crypto.PrivKey) ([]SignedReceipt, erro
 		}
 		all.Runs = append(all.Runs, reportedRun{Task: r.Task, Inputs: r.Inputs, Result: r.Result, Size: r.Size, Log: r.Log, Took: r.Took, Counters: r.Counters})
 	}
-	signed, err := sign(domainReport, Encode(all), key)
+	signed, err := s.sign(domainReport, Encode(all), key)
 	if err != nil {
 		return nil, err
 	}
@@ -188,13 +193,16 @@ func (s *SignedReceipt) Open() (*Receipt, error) {
 // returns ErrReceipt if any is invalid.
 func OpenReceipts(signed []SignedReceipt) ([]*Receipt, error) { return readReceipts(signed, verify) }
 
-// ReadReceipts is like OpenReceipts but does not verify signatures. It is for receipts that were
-// verified before they were stored.
-func ReadReceipts(signed []SignedReceipt) ([]*Receipt, error) {
-	return readReceipts(signed, func(string, Signed, peer.ID) error { return nil })
+// OpenReceipts is like the function, but does not verify a signature again.
+func (s *Seen) OpenReceipts(signed []SignedReceipt) ([]*Receipt, error) {
+	return readReceipts(signed, s.verify)
 }
 
-func readReceipts(signed []SignedReceipt, verify func(domain string, s Signed, author peer.ID) error) ([]*Receipt, error) {
+// ReadReceipts is like OpenReceipts but does not verify signatures. It is for receipts that were
+// verified before they were stored.
+func ReadReceipts(signed []SignedReceipt) ([]*Receipt, error) { return readReceipts(signed, trust) }
+
+func readReceipts(signed []SignedReceipt, verify verifier) ([]*Receipt, error) {
 	type proof struct{ worker, body, sig string }
 	checked := map[proof]bool{}
 	out := make([]*Receipt, len(signed))

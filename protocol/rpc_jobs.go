@@ -20,6 +20,8 @@ var (
 	FindCall    = Call[Find, FindAnswer]{10, "find"}
 	LendCall    = Call[Lend, LendAnswer]{11, "lend"}
 	SecureCall  = Call[JobRef, PlainAnswer]{45, "secure"}
+
+	CommitSmallCall = Call[CommitSmall, PlainAnswer]{115, "commit small"}
 )
 
 // Short summarizes the under-replicated content.
@@ -177,11 +179,13 @@ type SubmitAnswer struct {
 	NoCapableNode bool `cbor:"5,keyasint,omitempty"`
 	// Unmet then says what the nodes lack. Earlier releases omit it.
 	Unmet *Unmet `cbor:"6,keyasint,omitempty"`
+	// Pause asks the submitter to wait before it goes on, because the coordinator is behind. Earlier releases omit it.
+	Pause time.Duration `cbor:"7,keyasint,omitempty"`
 }
 
 // Bounded implements Answer.
 func (a SubmitAnswer) Bounded() bool {
-	return a.Copies >= 0 && a.Copies <= MaxCopies && a.Unmet.bounded()
+	return inRange(a.Copies, 0, MaxCopies) && inRange(a.Pause, 0, MaxPatience) && a.Unmet.bounded()
 }
 
 // Commit tells a coordinator that the job is about to run. The coordinator stores the manifest and
@@ -194,6 +198,19 @@ type Commit struct {
 // Bounded implements Question.
 func (c Commit) Bounded() bool {
 	return len(c.Manifest) <= MaxManifest && len(c.Facts) <= MaxFacts
+}
+
+// CommitSmall is like Commit, and also carries all blocks of the job. The receiver flushes them before it responds. It is
+// an RPC of its own, because a node without FeatureSmallJobs would ignore a new field and confirm blocks that it lacks.
+type CommitSmall struct {
+	Job   CID      `cbor:"1,keyasint"`
+	Sent  Sent     `cbor:"2,keyasint"` // the manifest and its bundle
+	Facts []Signed `cbor:"3,keyasint"`
+}
+
+// Bounded implements Question.
+func (c CommitSmall) Bounded() bool {
+	return c.Job.Defined() && c.Sent.Bounded() && len(c.Facts) <= MaxReceiptBatch
 }
 
 // JobRef identifies a job. In a request for runs, From is the index of the first run to return.

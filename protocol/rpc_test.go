@@ -60,6 +60,8 @@ func samples(t testing.TB) []sample {
 			HeldAnswer{Answerer: by, Held: []bool{true, false}, Can: &needs}),
 		sampleOf(SubmitCall, Submit{Manifest: []byte("m")}, SubmitAnswer{Answerer: by, Copies: 2}),
 		sampleOf(CommitCall, Commit{Manifest: []byte("m"), Facts: []Signed{signed}}, PlainAnswer{by}),
+		sampleOf(CommitSmallCall, CommitSmall{Job: link("job"), Sent: Sent{{CID: NewCID(CodecRaw, []byte("a")), Data: []byte("a")}}, Facts: []Signed{signed}},
+			PlainAnswer{by}),
 		sampleOf(StatusCall, JobRef{Job: link("job"), Wide: true}, StatusAnswer{Answerer: by, Status: &state}),
 		sampleOf(JobsCall, JobList{Limit: 10, From: 3}, JobsAnswer{Answerer: by, Jobs: []JobState{state, {}}, More: 4}), // one job is known only by its ID
 		sampleOf(RunsCall, JobRef{Job: link("job"), From: 2, New: &NewRuns{Stage: 2, Have: []byte{1, 2}}}, RunsAnswer{Answerer: by, Runs: []TaskRun{
@@ -147,6 +149,7 @@ func TestQuestionsOutOfBoundsAreRefused(t *testing.T) {
 		"too many sources":    HoldCall.EncodeQuestion(&Hold{Sources: slices.Repeat([]peer.ID{worker}, MaxSources+1)}),
 		"too large a job":     SubmitCall.EncodeQuestion(&Submit{Manifest: make([]byte, MaxManifest+1)}),
 		"too many facts":      CommitCall.EncodeQuestion(&Commit{Facts: make([]Signed, MaxFacts+1)}),
+		"a commit of no job":  CommitSmallCall.EncodeQuestion(&CommitSmall{}),
 		"runs of no stage":    RunsCall.EncodeQuestion(&JobRef{Job: link("job"), New: &NewRuns{Stage: -1}}),
 		"too many runs known": RunsCall.EncodeQuestion(&JobRef{Job: link("job"), New: &NewRuns{Have: make([]byte, MaxTasks/8+1)}}),
 		"too many versions": StatusCall.EncodeQuestion(&JobRef{

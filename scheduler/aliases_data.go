@@ -82,9 +82,17 @@ func NewCommit(job protocol.CID, roots []protocol.CID, want int, self peer.ID, a
 }
 
 // NewSmallCommit is like NewCommit for a closure that node self holds in full and that is small enough to be
-// sent inline with the requests.
+// sent inline with the requests. It is needed only while a node lacks protocol.FeatureSmallJobs; see NewCommitRound.
 func NewSmallCommit(job protocol.CID, roots []protocol.CID, want int, self peer.ID, alive, storing []peer.ID) *Commit {
 	return placement.NewSmallCommit(job, roots, want, self, alive, storing)
+}
+
+// CommitRound commits a small job in one round, in which each request carries all of the job.
+type CommitRound = placement.CommitRound
+
+// NewCommitRound returns the commit of a small job on node self, with want copies on the storing nodes.
+func NewCommitRound(job protocol.CID, want int, self peer.ID, storing []peer.ID) *CommitRound {
+	return placement.NewCommitRound(job, want, self, storing)
 }
 
 // NewHedge returns a Hedge that needs want successes from targets, which it asks in order.

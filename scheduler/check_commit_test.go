@@ -14,7 +14,7 @@ import (
 // commits checks I2 after a commit: as many live nodes as it reports hold the closure and the
 // manifest. It excuses nodes that failed after they were last asked, which the coordinator cannot
 // know, and nodes that have released the inputs because another coordinator was faster.
-func (j *journal) commits(n *simNode, c *Commit, verified time.Time) {
+func (j *journal) commits(n *simNode, copies int, verified time.Time) {
 	s, l := n.s, n.s.life
 	excused := j.lossesSince(verified)
 	for _, at := range l.drops {
@@ -29,23 +29,23 @@ func (j *journal) commits(n *simNode, c *Commit, verified time.Time) {
 				held++
 			}
 		})
-		if held+excused < c.Copies() {
+		if held+excused < copies {
 			j.object("I2: node %s commits with %d copies, %d live nodes hold %s and %d have failed since they were asked",
-				n.id, c.Copies(), held, root, excused)
+				n.id, copies, held, root, excused)
 		}
 	}
-	if most := min(s.m.Copies, len(s.live())); c.Copies() < 1 || s.class == "quiet submission" && c.Copies() < most {
-		j.object("I2: node %s commits with %d copies, %d nodes live", n.id, c.Copies(), most)
+	if most := min(s.m.Copies, len(s.live())); copies < 1 || s.class == "quiet submission" && copies < most {
+		j.object("I2: node %s commits with %d copies, %d nodes live", n.id, copies, most)
 	}
 	if l.committed.IsZero() {
-		l.committed, l.copies = s.now, c.Copies()
+		l.committed, l.copies = s.now, copies
 	}
-	l.copies = min(l.copies, c.Copies())
+	l.copies = min(l.copies, copies)
 }
 
 // drops checks I6, and with it R3 and R4, when a node drops a job's inputs. The job must be final,
 // and as many nodes as possible must hold each block of the result with its receipt. It excuses
-// nodes that failed while they were being asked.
+// nodes that failed while they were being asked, and a node whose own receipt contains a result that had all its copies.
 func (j *journal) drops(n *simNode) {
 	s := n.s
 	end := n.plan.Ended()
@@ -53,7 +53,8 @@ func (j *journal) drops(n *simNode) {
 		j.object("R4: node %s drops the inputs of a running job", n.id)
 		return
 	}
-	if end.Kind != protocol.Final {
+	isHolder := end.Copies >= s.m.Copies && n.disk.blocks[end.Root] && n.disk.vouches(s, end.Root) && s.inline
+	if end.Kind != protocol.Final || isHolder {
 		return
 	}
 	for _, c := range slices.Concat(s.parts[end.Root], s.joins[end.Root]) {

@@ -18,6 +18,9 @@ import (
 // journal records what really happened, which no node knows. The checkers compare it with the
 // nodes' state.
 type journal struct {
+	steps           []time.Duration // see sim.step
+	confirmedFinals int             // the ends that needed no settlement
+
 	lineage
 	broken    error // the first violation
 	starts    int

@@ -54,6 +54,8 @@ type Steward struct {
 	rivals   *rivals
 	absence  *absence
 
+	confirmations *confirmations
+
 	// These parts decide. Each uses only parts that are listed before it.
 	router     *router
 	selector   *selector
@@ -92,6 +94,7 @@ func NewSteward(plan *Plan, self peer.ID, rng *rand.Rand) *Steward {
 	s.once = newOnceState(plan, s.cluster, s.shell)
 	s.rivals = &rivals{plan: plan, history: s.history, claims: s.claims, suspects: map[protocol.Key]bool{}}
 	s.absence = &absence{plan: plan, role: &s.role, cluster: s.cluster}
+	s.confirmations = &confirmations{plan: plan, cluster: s.cluster, role: &s.role}
 	s.router = &router{
 		plan: plan, self: self, took: s.took, cluster: s.cluster, backoffs: s.backoffs, claims: s.claims,
 		space: s.space, traffic: newTraffic(plan.Manifest),

@@ -82,6 +82,9 @@ func (l *Ledger) AddReceipt(signed protocol.SignedReceipt, open *protocol.Receip
 	return dropped != at
 }
 
+// isEmpty reports whether the ledger has neither a receipt nor a fact about the job as a whole.
+func (l *Ledger) isEmpty() bool { return l.receipts == 0 && len(l.facts.job) == 0 }
+
 // addCount changes a worker's count, and keeps no entry for zero.
 func addCount(counts map[peer.ID]int, worker peer.ID, by int) {
 	if counts[worker] += by; counts[worker] == 0 {

@@ -114,6 +114,14 @@ func NewReleaseOf(now, at time.Time, m *protocol.Manifest, end protocol.FactKind
 	return r
 }
 
+// MayReleaseAlone reports whether a node may drop a job's inputs without asking any other (rule R3). The job must have
+// become final with all its copies, and one of the node's own receipts must contain the result. Even a late Final
+// fact then cannot make the node drop the last way to the result.
+func MayReleaseAlone(m *protocol.Manifest, final *protocol.Fact, own *protocol.Receipt) bool {
+	hasAllCopies := final.Kind == protocol.Final && final.Copies >= m.Copies && !final.Voidable()
+	return hasAllCopies && own.Result == final.Root && own.Block != nil
+}
+
 func (r *Release) refuse(why string) { r.ended, r.why = true, why }
 
 // Tick asks the members which parts of the result they hold. The release ends when enough have

@@ -17,6 +17,32 @@ func (p *Plan) Joins() []protocol.Key {
 	return out
 }
 
+// JoinOf returns the receipt of the job's last task, if that only concatenates the result in r. The concatenation of one
+// file is that file, so the worker signs both receipts together, and the last task needs no offer.
+//
+// The last task runs like any other if several workers must vouch for it, or if r has failures, after which its task
+// may run again.
+func (p *Plan) JoinOf(r *protocol.Receipt) (join protocol.Receipt, ok bool) {
+	if part, isOnly := p.onlyPart(); !isOnly || r.Task != part {
+		return protocol.Receipt{}, false
+	}
+	isStopped := p.Ledger.Fact(protocol.Stopped) != nil
+	if isStopped || p.Manifest.Policy.Verifies() || r.Outcome().FailedItems > 0 {
+		return protocol.Receipt{}, false
+	}
+	return protocol.Receipt{
+		Job: r.Job, Worker: r.Worker, Task: protocol.Key{Stage: r.Task.Stage + 1},
+		Inputs: protocol.InputsDigest(0, []protocol.CID{r.Result}), Result: r.Result, Size: r.Size,
+	}, true
+}
+
+// onlyPart returns the task whose result is the job's whole result, if there is one.
+func (p *Plan) onlyPart() (k protocol.Key, ok bool) {
+	data := DataStage(p.Manifest)
+	isJoinedOnce := len(p.Manifest.Stages) == data+2
+	return protocol.Key{Stage: data}, isJoinedOnce && p.Manifest.Stages[data].Tasks == 1 && !p.traits.Standing
+}
+
 // HeldAlone reports whether the result of task k is stored as a single block, without its
 // descendants. That is true of the blocks that link the parts of the job's result.
 func (p *Plan) HeldAlone(k protocol.Key) bool { return k.Stage > DataStage(p.Manifest) }

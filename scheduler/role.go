@@ -23,8 +23,9 @@ type role struct {
 	heard        map[peer.ID]*time.Time // the last heartbeat of each other coordinator
 	awake        time.Time              // this node stays passive until then; see Steward.Woke
 	acting       bool
-	since        time.Time // when this node became active, plus the timeout of a takeover
-	steppedDown  time.Time // when it last became passive
+	since        time.Time  // when this node became active, plus the timeout of a takeover
+	steppedDown  time.Time  // when it last became passive
+	takeovers    *Takeovers // may be nil
 }
 
 func newRole(self peer.ID) role { return role{node: self, heard: map[peer.ID]*time.Time{}} }
@@ -52,14 +53,18 @@ func (r *role) lastHeard(id peer.ID) time.Time {
 }
 
 // hasTurn reports whether this node is a coordinator, and every higher-ranked one has been silent for
-// protocol.RankWait.
+// protocol.RankWait. A busy node waits longer before it takes over, but that makes no active one step down.
 func (r *role) hasTurn(now time.Time) bool {
 	rank := slices.Index(r.coordinators, r.node)
 	if rank < 0 || r.waking(now) {
 		return false
 	}
+	wait := protocol.RankWait
+	if !r.acting {
+		wait = r.takeovers.rankWait()
+	}
 	for _, id := range r.coordinators[:rank] {
-		if r.silence(now, id) < protocol.RankWait {
+		if r.silence(now, id) < wait {
 			return false
 		}
 	}
@@ -129,9 +134,21 @@ func (s *Steward) updateRole(now time.Time) []Effect {
 	if !turn {
 		return s.stepDown(now, "a higher-ranked coordinator is active")
 	}
+	isNew := s.plan.Ledger.isEmpty() // or the node that mentioned the job is about to send its records
+	if !isNew && !s.role.takeovers.allow(now) {
+		return nil
+	}
+
 	s.role.takeOver(now.Add(s.plan.traits.Timeouts.Takeover))
 	s.history.note(now, protocol.Event{Kind: protocol.EventSteward, Peer: s.self, Text: "offers the tasks from now on"})
-	out := []Effect{Noted{Job: s.plan.Job, What: "stewardship taken up", Peer: s.self}}
+	noted := Noted{Job: s.plan.Job, What: "stewardship taken up", Peer: s.self}
+	if s.role.coordinators[0] != s.self {
+		noted.Why = "the coordinators before this node are silent"
+	}
+	out := []Effect{noted}
+	if isNew {
+		return out
+	}
 	for _, id := range s.role.coordinators {
 		if id != s.self {
 			out = append(out, Send{To: id, Message: s.plan.Ledger.Announce(true, true)})

@@ -28,7 +28,7 @@ type life struct {
 }
 
 func newLife(s *sim) *life {
-	l := &life{s: s, submitter: s.nodes[s.ids[s.rng.IntN(s.size)]], small: s.seed%2 == 1}
+	l := &life{s: s, submitter: s.nodes[s.ids[s.rng.IntN(s.size)]], small: s.seed%2 == 1 || s.m.Tasks() == 2}
 	for i := range 2 {
 		l.closure = append(l.closure, protocol.NewCID(protocol.CodecRaw, []byte{byte(i)}))
 	}
@@ -139,6 +139,11 @@ func (n *simNode) carrySubmit(x *simNode, a Ask, answer func(Reply)) {
 			x.disk.blocks[root] = true
 		}
 	}
+	isOlder := func(id peer.ID) bool { return !s.hasSmallJobs(s.nodes[id]) }
+	if s.life.small && !slices.ContainsFunc(x.view, isOlder) {
+		x.commitInRound(answer)
+		return
+	}
 	c := begin(s.job, s.life.closure, s.m.Copies, x.id, x.view, x.view)
 	ranks := Rank(string(s.job), x.view)
 	c.Doubt(ranks[:max(0, slices.Index(ranks, x.id))])
@@ -183,7 +188,7 @@ func (n *simNode) carrySubmit(x *simNode, a Ask, answer func(Reply)) {
 		if fact.Body == nil {
 			sign()
 		}
-		s.seen.commits(x, c, verified)
+		s.seen.commits(x, c.Copies(), verified)
 		x.know()
 		x.add(nil, []protocol.Signed{fact})
 		if !s.m.Early {
@@ -259,6 +264,10 @@ func (n *simNode) release() {
 		}
 	}
 	if n.mutateRelease(drop) {
+		return
+	}
+	if n.mayReleaseAlone() {
+		drop()
 		return
 	}
 	var parts, joins []protocol.CID

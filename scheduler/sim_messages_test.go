@@ -75,9 +75,14 @@ func (n *simNode) deliver(from peer.ID, m protocol.Message) {
 		n.deliverSeat(from, m)
 		return
 	case *protocol.Ack:
+		s.step()
 		n.courier.Acked(from, m)
+		if n.plan != nil && !n.ended {
+			n.perform(n.coordinator.Confirmed(now, from, m.Root))
+		}
 		return
 	case *protocol.Award:
+		s.step()
 		if len(m.Tasks) > 0 {
 			n.know()
 		}
@@ -126,11 +131,12 @@ func (n *simNode) deliver(from peer.ID, m protocol.Message) {
 	case *protocol.Stolen:
 		n.coordinator.Stolen(now, from, m)
 	case *protocol.Done:
+		s.step()
 		n.add(m.Receipts, m.Facts)
 		n.correct(from, m)
 		s.seen.arrived(s, n, from, m)
 		if m.Number > 0 && len(n.disk.late) == 0 {
-			s.send(n, from, &protocol.Ack{Job: m.Job, Numbers: []uint64{m.Number}})
+			s.send(n, from, &protocol.Ack{Job: m.Job, Numbers: []uint64{m.Number}, Root: n.confirm()})
 		}
 	case *protocol.Announce:
 		for _, d := range n.plan.Ledger.LackedBy(m) {

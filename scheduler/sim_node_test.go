@@ -18,6 +18,8 @@ type simNode struct {
 	id    peer.ID
 	index int
 	disk  *disk
+	// flushed is the disk as of the last flush, or nil.
+	flushed *disk
 
 	up                       bool
 	starts                   uint64 // the number of boots, which is also the boot ID

@@ -224,6 +224,14 @@ func simResult(k protocol.Key, inputs []protocol.CID) protocol.CID {
 	return protocol.NewCID(protocol.CodecRaw, append(d[:], byte(k.Stage)))
 }
 
+// simResultIn is like simResult, except that the concatenation of a job's only part is that part, as on a node.
+func simResultIn(m *protocol.Manifest, k protocol.Key, inputs []protocol.CID) protocol.CID {
+	if data := DataStage(m); k.Stage > data && m.Stages[data].Tasks == 1 {
+		return inputs[0]
+	}
+	return simResult(k, inputs)
+}
+
 var simSplits = protocol.NewCID(protocol.CodecDagCBOR, []byte("splits"))
 
 // sequentialRoot returns the root of a run on a single machine.
@@ -233,7 +241,7 @@ func sequentialRoot(m *protocol.Manifest) protocol.CID {
 		for i := range stage.Tasks {
 			k := protocol.Key{Stage: s, Index: i}
 			inputs := readsOf(m, k, func(k protocol.Key) protocol.CID { return results[k.Stage][k.Index] })
-			results[s] = append(results[s], simResult(k, inputs))
+			results[s] = append(results[s], simResultIn(m, k, inputs))
 		}
 	}
 	return results[len(results)-1][0]

@@ -92,6 +92,9 @@ func (n *simNode) perform(effects []Effect) {
 		case Sample:
 			n.drawSample(e)
 		case Record:
+			if e.Fact.Kind == protocol.Final {
+				n.confirmedFinal(e.Fact)
+			}
 			if e.Fact.Kind != omitted[n.s.mutation] {
 				n.state(e.Fact)
 			}
@@ -232,7 +235,7 @@ func (n *simNode) finish(e Start, took time.Duration) {
 		cids = append(cids, in.CID)
 	}
 	r := protocol.Receipt{Job: s.job, Task: e.Task, Inputs: inputsOf(e), Worker: n.id, Took: took, Size: s.bytes}
-	r.Result = n.falsify(simResult(e.Task, cids))
+	r.Result = n.falsify(simResultIn(s.m, e.Task, cids))
 	if s.random {
 		r.Result = s.randomResult(e)
 	} else if s.m.Mode == protocol.Provenance {
@@ -250,13 +253,18 @@ func (n *simNode) finish(e Start, took time.Duration) {
 	signed := protocol.SignedReceipt{Body: protocol.Encode(r)}
 	s.seen.ran[string(signed.Body)] = true
 	n.disk.blocks[r.Result] = true
+	join := n.joinOf(&r)
 	told := func() {
 		if n.plan != nil {
 			n.disk.receipt(signed) // even if the ledger has no room for it
 		}
+		s.step()
 		succeeded()
-		n.tell([]protocol.SignedReceipt{signed}, nil)
+		n.tell(append([]protocol.SignedReceipt{signed}, join...), nil)
 		n.worker.Told(s.job, e.Task)
+		if n.plan != nil {
+			n.perform(n.coordinator.Confirmed(n.now(), n.id, n.confirm()))
+		}
 	}
 	if s.inline {
 		signed.Block = []byte{1}

@@ -113,9 +113,9 @@ func (s *Steward) proceed(now time.Time) (out []Effect) {
 	return out
 }
 
-// settle asks for the copies of the job's result, at most every settleEvery.
+// settle asks for the copies of the job's result, at most every settleEvery, unless acknowledgments may yet show them.
 func (s *Steward) settle(now time.Time) []Effect {
-	if now.Sub(s.settled) < settleEvery {
+	if now.Sub(s.settled) < settleEvery || s.confirmations.areAwaited(now) {
 		return nil
 	}
 	s.settled = now

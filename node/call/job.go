@@ -82,7 +82,12 @@ func (j *Job[Out]) Wait(ctx context.Context) (none Out, _ error) {
 	}
 
 	var result bytes.Buffer
-	if _, err := f.core.Jobs.Result(ctx, f.id, &result); err != nil {
+	if st.State == protocol.StateFinal {
+		err = f.core.Jobs.WriteRoot(ctx, st.Root, &result)
+	} else {
+		_, err = f.core.Jobs.Result(ctx, f.id, &result) // it says why there is none
+	}
+	if err != nil {
 		return none, err
 	}
 	out, err := value.Unmarshal[Out](value.Exact, bytes.TrimSuffix(result.Bytes(), []byte("\n")))

@@ -47,7 +47,7 @@ func NewCommit(job protocol.CID, roots []protocol.CID, want int, self peer.ID, a
 
 // NewSmallCommit is like NewCommit for a closure that node self holds in full and that is small
 // enough to be sent inline with the requests. The manifest is sent with it, so one placement
-// verifies both.
+// verifies both. It serves meshes with nodes that take no part in a [CommitRound].
 func NewSmallCommit(job protocol.CID, roots []protocol.CID, want int, self peer.ID, alive, storing []peer.ID) *Commit {
 	c := NewCommit(job, append(slices.Clone(roots), job), want, self, alive, storing)
 	c.small = true

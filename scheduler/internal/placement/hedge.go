@@ -1,11 +1,13 @@
 package placement
 
 import (
+	"fmt"
 	"slices"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/meshnode/meshnode/scheduler/internal/lists"
 	"github.com/meshnode/meshnode/scheduler/internal/rendezvous"
 	"github.com/meshnode/meshnode/scheduler/internal/timing"
 )
@@ -103,6 +105,23 @@ func (h *Hedge) Answered(id peer.ID, why string) {
 			h.why = why
 		}
 		return
+	}
+}
+
+// forget stops asking and counting a node, even if it has succeeded.
+func (h *Hedge) forget(id peer.ID, why string) {
+	h.targets = lists.Without(h.targets, id)
+	h.succeeded = lists.Without(h.succeeded, id)
+	h.open = slices.DeleteFunc(h.open, func(a hedged) bool { return a.id == id })
+	h.why = why
+}
+
+// giveUpOnSilent fails the requests to selected nodes that have been silent for silenceTimeout.
+func (h *Hedge) giveUpOnSilent(now time.Time, selected func(peer.ID) bool) {
+	for _, a := range slices.Clone(h.open) {
+		if selected(a.id) && now.Sub(a.heard) >= silenceTimeout {
+			h.Answered(a.id, fmt.Sprintf("node %s: %s", a.id, whySilent))
+		}
 	}
 }
 

@@ -1,7 +1,6 @@
 package placement
 
 import (
-	"fmt"
 	"slices"
 	"time"
 
@@ -116,16 +115,10 @@ func (h *Hedge) expire(now time.Time) {
 	if len(h.portables) == 0 {
 		return
 	}
-	var silent []peer.ID
 	for i, a := range h.open {
 		h.open[i].late = !a.until.After(now)
-		if !h.portables[a.id] && now.Sub(a.heard) >= silenceTimeout {
-			silent = append(silent, a.id)
-		}
 	}
-	for _, id := range silent {
-		h.Answered(id, fmt.Sprintf("node %s: %s", id, whySilent))
-	}
+	h.giveUpOnSilent(now, func(id peer.ID) bool { return !h.portables[id] })
 }
 
 // lacksStationary reports whether a stationary target must succeed, and none has.

@@ -2,6 +2,7 @@ package replica
 
 import (
 	"context"
+	"fmt"
 	"maps"
 	"slices"
 	"time"
@@ -65,6 +66,24 @@ func (j *JobInputs) Place(ctx context.Context, job protocol.CID, m *protocol.Man
 // Keep leases what this node has of a job's bundle, as the job's commit will.
 func (j *JobInputs) Keep(job protocol.CID, m *protocol.Manifest) error {
 	return j.service.Leases.take(m.Bundle(), nil, Unix(m.InputsUntil(m.Created)), job)
+}
+
+// KeepWhole is like Keep, and fails unless this node then has the whole bundle. The lease comes first, so that no
+// collection can take a block after the check (rule R13).
+func (j *JobInputs) KeepWhole(ctx context.Context, job protocol.CID, m *protocol.Manifest) error {
+	if err := j.Keep(job, m); err != nil {
+		return err
+	}
+	for _, root := range m.Bundle() {
+		isWhole, err := j.store.Complete(ctx, root)
+		if err != nil {
+			return err
+		}
+		if !isWhole {
+			return fmt.Errorf("a block of %s, which job %s needs, is missing", root, job)
+		}
+	}
+	return nil
 }
 
 // placeStored places stored inputs as base describes, and returns the lowest number of copies of any.

@@ -153,7 +153,7 @@ func (s *Service) storingFor(ctx context.Context, job protocol.CID) []peer.ID {
 	if err != nil {
 		return storing
 	}
-	m, err := protocol.OpenManifest(doc)
+	m, err := s.cluster.Seen.OpenManifest(doc)
 	if err != nil {
 		return storing
 	}

@@ -122,7 +122,7 @@ func (s *Service) Manifest(ctx context.Context, job protocol.CID, from []peer.ID
 			return nil, err
 		}
 	}
-	return protocol.OpenManifest(doc)
+	return s.cluster.Seen.OpenManifest(doc)
 }
 
 // NotFound converts the various errors for a missing block below root to api.ErrNotFound. It returns

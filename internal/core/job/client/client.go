@@ -106,7 +106,7 @@ func (c *Client) end(ctx context.Context, f protocol.Fact) error {
 	}
 	f.At = c.cluster.Clock.Local()
 	f.CutOff = f.Kind == protocol.Cancelled && c.cluster.CutOff()
-	signed, err := protocol.SignFact(f, c.cluster.Key())
+	signed, err := c.cluster.Seen.SignFact(f, c.cluster.Key())
 	if err != nil {
 		return err
 	}
@@ -137,7 +137,7 @@ func (c *Client) Inputs(ctx context.Context, job protocol.CID) ([]protocol.CID, 
 	if err != nil {
 		return nil, fmt.Errorf("%w on this node: %s", api.ErrUnknownJob, job)
 	}
-	m, err := protocol.OpenManifest(doc)
+	m, err := c.cluster.Seen.OpenManifest(doc)
 	if err != nil {
 		return nil, err
 	}
@@ -151,7 +151,7 @@ func (c *Client) Manifest(ctx context.Context, job protocol.CID, wait bool) (*pr
 		return nil, err
 	}
 	if doc, err := c.store.Get(ctx, job); err == nil {
-		if m, err := protocol.OpenManifest(doc); err == nil {
+		if m, err := c.cluster.Seen.OpenManifest(doc); err == nil {
 			return m, nil
 		}
 	}

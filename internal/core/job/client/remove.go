@@ -32,7 +32,7 @@ func (c *Client) Remove(ctx context.Context, job protocol.CID) (api.RemovedJob, 
 		return api.RemovedJob{}, err
 	}
 	fact := protocol.Fact{Job: job, Kind: protocol.Removed, At: c.cluster.Clock.Local(), Text: "removed on node " + c.cluster.Name()}
-	signed, err := protocol.SignFact(fact, c.cluster.Key())
+	signed, err := c.cluster.Seen.SignFact(fact, c.cluster.Key())
 	if err != nil {
 		return api.RemovedJob{}, err
 	}

@@ -24,8 +24,13 @@ type finalJob struct {
 	seen  time.Time
 }
 
+// isSettled reports whether one coordinator's view shows a result that the others need not confirm.
+func isSettled(s *protocol.JobState) bool {
+	return s.State == protocol.StateFinal && s.Removal == nil && !s.Voidable && s.Unwell == 0
+}
+
 func (c *Client) rememberIfFinal(s protocol.JobState) bool {
-	if s.State != protocol.StateFinal || s.Removal != nil || s.Voidable || s.Unwell > 0 {
+	if !isSettled(&s) {
 		return false
 	}
 	c.lastFinal.Store(&finalJob{s, time.Now()})
@@ -58,11 +63,16 @@ func (c *Client) Result(ctx context.Context, job protocol.CID, w io.Writer) (pro
 	if err != nil {
 		return false, err
 	}
-	file, err := c.replicas.Open(ctx, s.Root)
+	return s.State == protocol.StateProvisional, c.WriteRoot(ctx, s.Root, w)
+}
+
+// WriteRoot is Result for a caller that has the job's root from its status.
+func (c *Client) WriteRoot(ctx context.Context, root protocol.CID, w io.Writer) error {
+	file, err := c.replicas.Open(ctx, root)
 	if err == nil {
 		_, err = file.WriteTo(w)
 	}
-	return s.State == protocol.StateProvisional, replica.NotFound(s.Root, err)
+	return replica.NotFound(root, err)
 }
 
 // PartsOf returns the files that a finished job's result concatenates, and a getter that reads them.

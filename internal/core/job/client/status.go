@@ -86,9 +86,14 @@ func (c *Client) Status(ctx context.Context, job protocol.CID) (api.JobStatus, e
 	if err != nil {
 		return api.JobStatus{}, err
 	}
+	return c.describeWhole(ctx, s), nil
+}
+
+// describeWhole is like describe, and adds what only the job's manifest says.
+func (c *Client) describeWhole(ctx context.Context, s protocol.JobState) api.JobStatus {
 	st := c.describe(s)
 	c.addFromManifest(ctx, s, &st)
-	return st, nil
+	return st
 }
 
 // addFromManifest names a job's image and, after a failure or a cancellation, its omissions. A status does not
@@ -148,6 +153,15 @@ func (c *Client) StateFromOne(ctx context.Context, job protocol.CID) *protocol.J
 		return c.local.State(ctx, job)
 	}
 	s, _ := c.finder.ask(ctx, coordinators[:1], job, coordinatorsWait)
+	return s
+}
+
+// coordinated returns this node's view of a job if it is one of the job's coordinators, and otherwise nil.
+func (c *Client) coordinated(ctx context.Context, job protocol.CID) *protocol.JobState {
+	s := c.local.State(ctx, job)
+	if s == nil || s.Removal != nil || !slices.Contains(s.Stewards, c.cluster.ID()) {
+		return nil
+	}
 	return s
 }
 

@@ -20,6 +20,9 @@ import (
 // changing, or may just have returned.
 const forgottenAfter = 15 * time.Second
 
+// askEvery is how often a waiter that follows its own node's view of a job still asks the other coordinators.
+const askEvery = 5 * time.Second
+
 // Tracker holds the state of a job for a caller that waits for it. Every wait uses one, so all outlast an outage, and
 // end if the mesh has forgotten the job. It is not safe for concurrent use.
 type Tracker struct {
@@ -30,17 +33,23 @@ type Tracker struct {
 	job          protocol.CID
 	last         protocol.JobState // as a coordinator gave it
 	isCurrent    bool              // the last Refresh has found the job
+	isLocal      bool              // the state is this node's own
+	asked        time.Time         // when other nodes were last asked, or the tracking began
 	unknownSince time.Time         // zero while the job is known, or may be
 }
 
 // Track returns a Tracker that has not seen its job yet.
-func (c *Client) Track(job protocol.CID) *Tracker { return &Tracker{client: c, job: job} }
+func (c *Client) Track(job protocol.CID) *Tracker {
+	return &Tracker{client: c, job: job, asked: time.Now()}
+}
 
 // Refresh updates the state. It fails with api.ErrUnknownJob if the job was removed, or if the nodes that should know
 // it respond that they do not.
 func (t *Tracker) Refresh(ctx context.Context) error {
 	s, err := t.client.lookup(ctx, t.job, t.last.Stewards)
 	t.isCurrent = err == nil
+	t.isLocal = false
+	t.asked = time.Now()
 	if s.Removal != nil {
 		return removedError(t.job)
 	}
@@ -66,6 +75,24 @@ func (t *Tracker) Refresh(ctx context.Context) error {
 	case time.Since(t.unknownSince) > forgottenAfter:
 		return err
 	}
+	return nil
+}
+
+// follow is like Refresh, but asks no other node while this one coordinates the job, and is therefore told of its end.
+// Only the first coordinator knows why a job waits, so a caller that shows progress may have to ask.
+func (t *Tracker) follow(ctx context.Context, showsProgress bool) error {
+	s := t.client.coordinated(ctx, t.job)
+	if s == nil {
+		return t.Refresh(ctx)
+	}
+	knowsEnough := !showsProgress || s.Stewards[0] == t.client.cluster.ID()
+	mayKeepWaiting := !s.State.Ended() && knowsEnough && time.Since(t.asked) < askEvery
+	if !mayKeepWaiting && !isSettled(s) {
+		return t.Refresh(ctx)
+	}
+	t.State, t.last = *s, *s
+	t.isCurrent, t.isLocal = true, true
+	t.unknownSince = time.Time{}
 	return nil
 }
 

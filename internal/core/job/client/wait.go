@@ -2,10 +2,12 @@ package client
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/lifetime"
+	"github.com/meshnode/meshnode/internal/core/data/replica"
 	"github.com/meshnode/meshnode/internal/core/job/runnable"
 	"github.com/meshnode/meshnode/internal/core/net/cluster"
 	"github.com/meshnode/meshnode/internal/core/net/rpc"
@@ -26,7 +28,8 @@ const (
 // fails as Tracker.Refresh does, and as runnable.BesideAncestors does.
 func (c *Client) Wait(ctx context.Context, job protocol.CID, report func(api.JobStatus)) (api.JobStatus, error) {
 	var patience time.Duration
-	if report == nil { // only the end matters, and a long poll returns at once then
+	showsProgress := report != nil
+	if !showsProgress { // only the end matters, and a long poll returns at once then
 		patience = maxPoll
 		report = func(api.JobStatus) {}
 	}
@@ -34,12 +37,18 @@ func (c *Client) Wait(ctx context.Context, job protocol.CID, report func(api.Job
 
 	var last api.JobStatus
 	began, t := time.Now(), c.Track(job)
+	if !showsProgress { // a short job then costs one request, even on a node that does not know it
+		if final := c.awaitSettled(ctx, job); final != nil {
+			return c.describeWhole(ctx, *final), nil
+		}
+	}
 	for {
-		if err := t.Refresh(ctx); err != nil {
+		if err := t.follow(ctx, showsProgress); err != nil {
 			return last, err
 		}
 		st := c.describe(t.State)
 		if t.isCurrent {
+			c.rememberIfFinal(t.State)
 			c.addFromManifest(ctx, t.State, &st)
 		} else {
 			st.Image, st.LeftOut = last.Image, last.LeftOut
@@ -57,7 +66,7 @@ func (c *Client) Wait(ctx context.Context, job protocol.CID, report func(api.Job
 				continue
 			}
 			delay := min(max(minPoll, time.Since(began)/10), maxPoll)
-			if final := c.longPoll(ctx, job, st, delay, patience); final != nil {
+			if final := c.longPoll(ctx, t, delay, patience); final != nil {
 				st = c.describe(*final)
 			}
 		}
@@ -69,6 +78,27 @@ func (c *Client) Wait(ctx context.Context, job protocol.CID, report func(api.Job
 			return last, ctx.Err()
 		}
 	}
+}
+
+// awaitSettled waits briefly for a job's presumed coordinator to report its result. It returns nil without one.
+func (c *Client) awaitSettled(ctx context.Context, job protocol.CID) *protocol.JobState {
+	coordinators := c.finder.coordinators(c.finder.regionOf(job), job)
+	if replica.CheckCID(job) != nil || len(coordinators) == 0 || slices.Contains(coordinators, c.cluster.ID()) {
+		return nil
+	}
+	q := &protocol.JobRef{Job: job, Patience: maxPoll}
+	for range 2 { // a poll returns when the job has its root, and again when it has ended
+		a, err := rpc.Ask(ctx, c.cluster.Wire, coordinators[0], protocol.StatusCall, q, q.Patience+cluster.StragglerWait)
+		switch {
+		case err != nil || a.Status == nil || a.Status.Job != job:
+			return nil
+		case c.rememberIfFinal(*a.Status):
+			return a.Status
+		case a.Status.State != protocol.StateProvisional:
+			return nil
+		}
+	}
+	return nil
 }
 
 // checkAncestors fails if a function waits for a job that needs what the function holds.
@@ -94,12 +124,15 @@ func progressed(a, b api.JobStatus) bool {
 	return countsChanged || a.State != b.State || a.Waiting != b.Waiting || a.Progress != b.Progress
 }
 
-// longPoll waits for the delay, or for patience if that is longer and the first coordinator watches the job. It returns
+// longPoll waits for the delay, or for patience if that is longer and a coordinator watches the job. It returns
 // early if that reports a result that is not in the last status, and with the job's state if that is final.
-func (c *Client) longPoll(ctx context.Context, job protocol.CID, last api.JobStatus, delay, patience time.Duration) *protocol.JobState {
-	deadline := time.Now().Add(delay)
+func (c *Client) longPoll(ctx context.Context, t *Tracker, delay, patience time.Duration) *protocol.JobState {
+	job, last, deadline := t.job, &t.State, time.Now().Add(delay)
 	if len(last.Stewards) > 0 {
 		first := last.Stewards[0]
+		if t.isLocal {
+			first = c.cluster.ID()
+		}
 		q := &protocol.JobRef{Job: job, UntilResult: !last.Root.Defined()}
 		q.Patience = min(max(delay, patience, longPollTrips*c.cluster.RoundTrip(first)), maxPoll)
 		switch a, err := rpc.Ask(ctx, c.cluster.Wire, first, protocol.StatusCall, q, q.Patience+cluster.StragglerWait); {

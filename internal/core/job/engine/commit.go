@@ -29,7 +29,7 @@ type committer struct{ *loader }
 
 // admit checks that a new job may run, and stores its manifest.
 func (cm *committer) admit(ctx context.Context, doc []byte) (protocol.CID, *protocol.Manifest, error) {
-	m, err := protocol.OpenManifest(doc)
+	m, err := cm.Cluster.Seen.OpenManifest(doc)
 	if err != nil {
 		return "", nil, err
 	}
@@ -70,22 +70,46 @@ func (cm *committer) commit(ctx context.Context, doc []byte, inputCopies int) (c
 	ranked := cm.Cluster.PortableCoordinators().Last(scheduler.Rank(string(id), cm.Cluster.Readers(m, cm.Cluster.Storing())))
 	silent := slices.Clone(ranked[:max(0, slices.Index(ranked, cm.id))])
 	silent = append(silent, cm.Cluster.Discover(ctx, silent...)...)
-	if !m.Policy.WaitForNode && !m.Early { // otherwise the submitter has checked, and may know other absent nodes
+	submitterHasChecked := m.Policy.WaitForNode || m.Early // it may know other absent nodes
+	if !submitterHasChecked && !cm.isCommitted(ctx, id) {
 		if err := cm.runnable(ctx, m); err != nil {
 			return 0, err
 		}
 	}
 
-	c := &commit{deps: cm.deps, job: id, doc: doc, until: m.InputsUntil(m.Created), inputCopies: inputCopies}
-	begin := scheduler.NewCommit
-	if c.inline, c.small = cm.Replicas.Inline(ctx, append(m.Bundle(), id)); c.small {
-		begin = scheduler.NewSmallCommit
-	} else if len(doc) <= protocol.MaxSent {
-		c.inline = protocol.Sent{{CID: id, Data: doc}}
+	c := &commit{deps: cm.deps, job: id, doc: doc, until: m.InputsUntil(m.Created), inputCopies: inputCopies, silent: silent}
+	c.inline, c.small = cm.Replicas.Inline(ctx, append(m.Bundle(), id))
+	if c.small && cm.Cluster.AllHave(protocol.FeatureSmallJobs, cm.Cluster.Storing()) {
+		copies, err = cm.commitInRound(ctx, m, c)
+	} else {
+		copies, err = cm.commitInSteps(ctx, m, c)
 	}
-	machine := begin(id, m.Bundle(), m.Copies, cm.id, cm.Cluster.Alive(), cm.Cluster.Readers(m, cm.Cluster.Storing()))
+	if err != nil {
+		return 0, err
+	}
+	cm.Logger.Info("job committed", "job", id, "submitter", m.Submitter, "copies", copies)
+	return copies, nil
+}
+
+// isCommitted reports whether this node has a commit of a job in memory.
+func (cm *committer) isCommitted(ctx context.Context, id protocol.CID) (committed bool) {
+	if cm.manifest(id) != nil {
+		cm.withJob(ctx, id, func(_ time.Time, j *job) { committed = j.plan.Ledger.Fact(protocol.Committed) != nil })
+	}
+	return committed
+}
+
+// commitInSteps drives a scheduler.Commit, which starts nothing before all copies are verified.
+func (cm *committer) commitInSteps(ctx context.Context, m *protocol.Manifest, c *commit) (copies int, err error) {
+	begin := scheduler.NewCommit
+	if c.small {
+		begin = scheduler.NewSmallCommit
+	} else if len(c.doc) <= protocol.MaxSent {
+		c.inline = protocol.Sent{{CID: c.job, Data: c.doc}}
+	}
+	machine := begin(c.job, m.Bundle(), m.Copies, cm.id, cm.Cluster.Alive(), cm.Cluster.Readers(m, cm.Cluster.Storing()))
 	machine.RankLast(cm.Cluster.HolderRanking().Portables)
-	machine.Doubt(silent)
+	machine.Doubt(c.silent)
 	if err := cm.Cluster.Wire.Drive(ctx, machine, c.ask); err != nil {
 		return 0, err
 	}
@@ -93,17 +117,13 @@ func (cm *committer) commit(ctx context.Context, doc []byte, inputCopies int) (c
 		return 0, errors.New(why)
 	}
 	fact, err := c.fact(machine.Copies())
-	if err == nil {
-		err = cm.begin(ctx, m, fact, machine.Holders())
-	}
 	if err != nil {
 		return 0, err
 	}
-	cm.Logger.Info("job committed", "job", id, "submitter", m.Submitter, "copies", machine.Copies())
-	return machine.Copies(), nil
+	return machine.Copies(), cm.begin(ctx, m, fact, machine.Holders())
 }
 
-// commit sends the questions of a scheduler.Commit.
+// commit is one attempt to commit a job. It sends the questions of a scheduler.Commit.
 type commit struct {
 	*deps
 	job    protocol.CID
@@ -113,6 +133,7 @@ type commit struct {
 	small  bool          // inline also has all inputs
 
 	inputCopies int
+	silent      []peer.ID // the nodes that have just failed to respond
 
 	once    sync.Once
 	signed  ledger.Fact
@@ -123,7 +144,7 @@ type commit struct {
 func (c *commit) fact(copies int) (ledger.Fact, error) {
 	c.once.Do(func() {
 		f := protocol.Fact{Job: c.job, Kind: protocol.Committed, At: c.Cluster.Clock.Local(), Copies: copies, InputCopies: c.inputCopies}
-		c.signed, c.signErr = ledger.SignFact(f, c.Cluster.Key())
+		c.signed, c.signErr = ledger.SignFact(&c.Cluster.Seen, f, c.Cluster.Key())
 	})
 	return c.signed, c.signErr
 }
@@ -147,11 +168,16 @@ func (c *commit) ask(ctx context.Context, a scheduler.Ask) (scheduler.Reply, err
 // begin records a commit or an early start, and starts offering the job's tasks. Sources hold all its
 // inputs, except the stored ones.
 func (cm *committer) begin(ctx context.Context, m *protocol.Manifest, fact ledger.Fact, sources []peer.ID) error {
+	return cm.record(ctx, fact.Body.Job, fact.Body.Kind, cm.beginning(ctx, m, fact, sources))
+}
+
+// beginning locates a job's stored inputs, and returns the step of begin that runs in the loop.
+func (cm *committer) beginning(ctx context.Context, m *protocol.Manifest, fact ledger.Fact, sources []peer.ID) func(time.Time, *job) {
 	var splits scheduler.Splits
 	if len(m.Stored) > 0 && (!m.Early || fact.Body.Kind == protocol.Started) {
 		splits = cm.Replicas.JobInputs.FindSplits(ctx, m)
 	}
-	return cm.record(ctx, fact.Body.Job, fact.Body.Kind, func(now time.Time, j *job) {
+	return func(now time.Time, j *job) {
 		j.located = now
 		if len(m.Stored) == 0 || !m.Early || splits != nil { // the bundle's holders have no input that is read in place
 			j.setSources(sources, now.Add(drawLocateRest()))
@@ -166,7 +192,7 @@ func (cm *committer) begin(ctx context.Context, m *protocol.Manifest, fact ledge
 		if first {
 			cm.loop.perform(now, j.coordinator.Begin(now))
 		}
-	})
+	}
 }
 
 // isOwnCopy reports whether a fact in a ledger is the one that this node has just signed.
@@ -177,7 +203,7 @@ func (cm *committer) isOwnCopy(known, own *protocol.Fact) bool {
 // acceptCommit stores the manifest and the commit of a job that another coordinator is starting.
 func (cm *committer) acceptCommit(ctx context.Context, q *protocol.Commit) error {
 	id := protocol.JobID(q.Manifest)
-	if _, err := protocol.OpenManifest(q.Manifest); err != nil {
+	if _, err := cm.Cluster.Seen.OpenManifest(q.Manifest); err != nil {
 		return err
 	}
 	if len(q.Facts) > protocol.MaxReceiptBatch {

@@ -21,7 +21,7 @@ func (e *Engine) StartEarly(ctx context.Context, doc []byte, sources []peer.ID) 
 	if err != nil {
 		return err
 	}
-	fact, err := ledger.SignFact(protocol.Fact{Job: id, Kind: protocol.Started, At: e.Cluster.Clock.Local()}, e.Cluster.Key())
+	fact, err := ledger.SignFact(&e.Cluster.Seen, protocol.Fact{Job: id, Kind: protocol.Started, At: e.Cluster.Clock.Local()}, e.Cluster.Key())
 	if err != nil {
 		return err
 	}

@@ -92,7 +92,7 @@ func (l *loop) publish(now time.Time, facts ...protocol.Fact) {
 func (l *loop) sign(now time.Time, facts ...protocol.Fact) (b ledger.Batch, ok bool) {
 	for _, f := range facts {
 		f.At = now
-		fact, err := ledger.SignFact(f, l.Cluster.Key())
+		fact, err := ledger.SignFact(&l.Cluster.Seen, f, l.Cluster.Key())
 		if err != nil {
 			l.Logger.Error("failed to sign a fact", "job", f.Job, "error", err)
 			return b, false
@@ -114,6 +114,14 @@ func (l *loop) forward(now time.Time, j *job, b ledger.Batch) {
 	for _, d := range scheduler.Batches(j.plan.Job, receipts, facts) {
 		l.perform(now, l.courier.Post(now, d, l.Cluster.Others(j.coordinator.Stewards())))
 	}
+}
+
+// confirm returns the root of which this node holds a copy that counts, or the zero CID; see scheduler.Steward.Confirm.
+func (l *loop) confirm(now time.Time, j *job) protocol.CID {
+	if len(j.unwritten) > 0 || l.Cluster.Leaving() {
+		return ""
+	}
+	return j.coordinator.Confirm(now)
 }
 
 // settle replicates the parts of a job's result with their receipts, and then declares the job final

@@ -124,7 +124,7 @@ func TestFailedWritesAreNotAcknowledged(t *testing.T) {
 		job, key := n.hangingJob(t), n.Cluster.Key()
 		receipts, err := protocol.SignReceipts([]protocol.Receipt{{Job: job, Result: rpc.EmptyBlock, Worker: n.id}}, key)
 		must(t, err)
-		commit, err := ledger.SignFact(protocol.Fact{Job: job, Kind: protocol.Committed, At: time.Now(), Copies: 1}, key)
+		commit, err := ledger.SignFact(nil, protocol.Fact{Job: job, Kind: protocol.Committed, At: time.Now(), Copies: 1}, key)
 		must(t, err)
 		must(t, n.Store.Close())
 		if n.committer.begin(t.Context(), jobtest.Manifest(1), commit, nil) == nil {

@@ -34,7 +34,7 @@ func (e *Engine) register(w *rpc.Wire) {
 		if err == nil {
 			copies, err = e.committer.commit(ctx, q.Manifest, q.InputCopies)
 		}
-		answer := &protocol.SubmitAnswer{Answerer: e.Replicas.Room(), Copies: copies}
+		answer := &protocol.SubmitAnswer{Answerer: e.Replicas.Room(), Copies: copies, Pause: time.Duration(e.loop.pause.Load())}
 		if errors.Is(err, api.ErrNoCapableNode) {
 			answer.NoCapableNode = true
 			answer.Unmet = &protocol.Unmet{Lacks: protocol.LacksOf(err)}
@@ -45,6 +45,13 @@ func (e *Engine) register(w *rpc.Wire) {
 		err := replica.ErrDraining
 		if !e.Cluster.Leaving() {
 			err = e.committer.acceptCommit(ctx, q)
+		}
+		return &protocol.PlainAnswer{Answerer: e.Replicas.Room()}, err
+	})
+	rpc.Handle(w, protocol.CommitSmallCall, func(ctx context.Context, _ peer.ID, q *protocol.CommitSmall) (*protocol.PlainAnswer, error) {
+		err := replica.ErrDraining
+		if !e.Cluster.Leaving() {
+			err = e.acceptSmall(ctx, q)
 		}
 		return &protocol.PlainAnswer{Answerer: e.Replicas.Room()}, err
 	})

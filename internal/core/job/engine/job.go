@@ -114,6 +114,7 @@ func (l *loop) newJob(now time.Time, id protocol.CID, m *protocol.Manifest) *job
 	j.coordinator = scheduler.NewSteward(j.plan, l.id, newRand())
 	l.clock.SetOwn(l.Cluster.Clock.Error()) // a job may be loaded before the first tick
 	j.coordinator.SetClock(l.clock)
+	j.coordinator.SetTakeovers(&l.takeovers)
 	l.jobs[id] = j
 	l.open.add(j)
 	l.manifests.Store(id, m)
@@ -142,16 +143,20 @@ func (l *loop) setNodes(now time.Time, j *job) bool {
 	return true
 }
 
-// loadJob adds a job with the records from its ledger on disk. It reports false if the loop is full.
-func (l *loop) loadJob(now time.Time, id protocol.CID, m *protocol.Manifest, stored ledger.Batch) bool {
+// loadJob adds a job with the records from its ledger on disk. It reports false if the loop is full. A job that is
+// new to the whole mesh has nothing to announce.
+func (l *loop) loadJob(now time.Time, id protocol.CID, m *protocol.Manifest, stored ledger.Batch, isNew bool) bool {
 	if l.jobs[id] != nil {
 		return true
 	}
-	if len(l.jobs) >= maxJobs && !l.evictOldest(now, 0) {
+	if len(l.jobs) >= maxJobs && !l.evictOldest(now, 0, maxEndedJobs) {
 		return false
 	}
 	l.refreshIfStale(now)
 	j := l.newJob(now, id, m)
+	if isNew {
+		j.announced = now
+	}
 	var history []protocol.Event
 	if _, j.archived = l.archive.Lookup(id); j.archived {
 		history = l.archive.History(id) // the merge removes an outdated summary with its history
@@ -323,34 +328,42 @@ func (d *deps) endedGroup(id protocol.CID, home string, want, copies int, since 
 	return g
 }
 
-// broadcast sends the facts of one kind to every node that works on a job.
+// broadcast sends the facts of one kind to every node that works on a job, except to the author of the only one.
 func (l *loop) broadcast(j *job, kind protocol.FactKind) {
 	facts := j.plan.Ledger.Stated(kind)
 	for _, to := range l.Cluster.Others(j.coordinator.Involved()) {
+		if f := j.plan.Ledger.Fact(kind); f != nil && f.By == to && len(facts) == 1 {
+			continue
+		}
 		l.send(to, &protocol.Done{Job: j.plan.Job, Facts: facts})
 	}
 }
 
 // evict moves the least recently used ended jobs from memory to the archive.
 func (l *loop) evict(now time.Time) {
-	for len(l.jobs)-len(l.open.byID) > maxEndedJobs && l.evictOldest(now, evictAfter) {
+	if excess := len(l.jobs) - len(l.open.byID) - maxEndedJobs; excess > 0 {
+		l.evictOldest(now, evictAfter, excess)
 	}
 }
 
-// evictOldest evicts one ended job that has been unused for idle, and reports whether it could.
-func (l *loop) evictOldest(now time.Time, idle time.Duration) bool {
-	var oldest *job
+// evictOldest evicts up to limit ended jobs that have been unused for idle, and reports whether it has evicted any.
+func (l *loop) evictOldest(now time.Time, idle time.Duration, limit int) (evicted bool) {
+	var unused []*job
 	for _, j := range l.jobs {
-		evictable := j.ended && len(j.unwritten) == 0 && now.Sub(j.used) >= idle
-		if evictable && (oldest == nil || j.used.Before(oldest.used)) {
-			oldest = j
+		if j.ended && len(j.unwritten) == 0 && now.Sub(j.used) >= idle {
+			unused = append(unused, j)
 		}
 	}
-	if oldest == nil || !l.writer.archiveJob(oldest) {
-		return false
+	slices.SortFunc(unused, func(a, b *job) int { return a.used.Compare(b.used) })
+
+	for _, j := range unused[:min(limit, len(unused))] {
+		if !l.writer.archiveJob(j) {
+			break
+		}
+		l.remove(j.plan.Job)
+		evicted = true
 	}
-	l.remove(oldest.plan.Job)
-	return true
+	return evicted
 }
 
 func (l *loop) remove(id protocol.CID) {

@@ -73,7 +73,7 @@ func (s *sweeper) loadStrays(ctx context.Context, fetches int) {
 		if err != nil {
 			continue // its expiry is unknown
 		}
-		m, err := protocol.OpenManifest(doc)
+		m, err := s.Cluster.Seen.OpenManifest(doc)
 		switch {
 		case err != nil:
 		case s.life(m) == scheduler.Forgotten:

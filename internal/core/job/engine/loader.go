@@ -77,8 +77,9 @@ func (ld *loader) load(id protocol.CID, m *protocol.Manifest, from peer.ID) erro
 	if err := ld.verify.StoreInlined(ctx, stored); err != nil && ctx.Err() == nil {
 		ld.Logger.Error("failed to restore the results in a ledger", "job", id, "error", err)
 	}
+	isNew := from == ld.id && len(stored.Facts)+len(stored.Receipts) == 0 // only a commit or an early start loads such a job
 	loaded := false
-	if err := ld.do(ctx, func(now time.Time) { loaded = ld.loop.loadJob(now, id, m, stored) }); err != nil {
+	if err := ld.do(ctx, func(now time.Time) { loaded = ld.loop.loadJob(now, id, m, stored, isNew) }); err != nil {
 		return fmt.Errorf("loading job %s: %w", id, err)
 	}
 	if !loaded {

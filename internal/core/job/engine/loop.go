@@ -4,6 +4,7 @@ import (
 	"context"
 	"math/rand/v2"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
@@ -48,6 +49,8 @@ type loop struct {
 	courier    *scheduler.Courier
 	clock      *scheduler.Clock
 	reconciler *scheduler.Reconciler
+	takeovers  scheduler.Takeovers
+	pause      atomic.Int64 // takeovers.Pause, which any goroutine may read
 
 	jobs    map[protocol.CID]*job
 	open    openJobs
@@ -113,6 +116,7 @@ func (l *loop) run(ctx context.Context) {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	changed, interval, quietTicks := l.Cluster.Changed(), tickEvery, 0
+	due := time.Now() // of the next tick
 	for {
 		select {
 		case <-ctx.Done():
@@ -124,6 +128,7 @@ func (l *loop) run(ctx context.Context) {
 			quietTicks = 0
 			if interval != tickEvery && l.busy() { // f has started something that needs ticks
 				interval = tickEvery
+				due = time.Now().Add(interval)
 				timer.Reset(interval)
 			}
 			continue
@@ -135,11 +140,20 @@ func (l *loop) run(ctx context.Context) {
 			}
 		case <-timer.C:
 		}
-		l.tick(l.now())
+		now := l.now()
+		l.observeLag(now, due)
+		l.tick(now)
 		quietTicks++
 		interval = l.tickInterval(quietTicks)
+		due = now.Add(interval) // so a long tick counts as lag too
 		timer.Reset(interval)
 	}
+}
+
+// observeLag notes how far the loop is behind. The tick must not take heartbeats that it has yet to read for silence.
+func (l *loop) observeLag(now, due time.Time) {
+	l.takeovers.Observe(now, now.Sub(due), len(l.open.byID))
+	l.pause.Store(int64(l.takeovers.Pause()))
 }
 
 // tickInterval returns the time until the next tick, given the number of ticks since the last event.

@@ -125,6 +125,9 @@ func (in *dispatcher) handle(now time.Time, from peer.ID, m protocol.Message) {
 		in.loop.heartbeater.receive(now, from, m)
 	case *protocol.Ack:
 		in.loop.courier.Acked(from, m)
+		if j := in.loop.open.byID[m.Job]; j != nil {
+			in.loop.perform(now, j.coordinator.Confirmed(now, from, m.Root))
+		}
 	case *protocol.Announce:
 		in.onAnnounce(now, from, m)
 	case *protocol.Steal:
@@ -197,8 +200,10 @@ func (in *dispatcher) onDone(now time.Time, from peer.ID, d *protocol.Done, b le
 	in.loop.add(now, j, b)
 	in.loop.correct(j, from, b)
 	if d.Number > 0 && isWhole && len(j.unwritten) == 0 { // an acknowledgment promises that the records are on disk
-		// While the job runs, the loop ticks often enough to batch acknowledgments.
-		if ack := in.acks.add(replyKey{peer: from, job: d.Job}, d.Number, !j.ended); ack != nil {
+		root := in.loop.confirm(now, j)
+		mayWait := !j.ended && !root.Defined() // while the job runs, the loop ticks often enough to batch acknowledgments
+		if ack := in.acks.add(replyKey{peer: from, job: d.Job}, d.Number, mayWait); ack != nil {
+			ack.Root = root
 			in.loop.send(from, ack)
 		}
 	}

@@ -102,7 +102,7 @@ func (l *loop) reload(now time.Time, old *job, records ledger.Batch) {
 	scratch := old.scratch // the running tasks write to it
 	old.scratch = nil
 	l.remove(id)
-	l.loadJob(now, id, old.plan.Manifest, records) // it takes the old one's place, so the loop has room
+	l.loadJob(now, id, old.plan.Manifest, records, false) // it takes the old one's place, so the loop has room
 
 	j := l.jobs[id]
 	l.freeScratch(j)

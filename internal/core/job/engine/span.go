@@ -216,6 +216,7 @@ func (sr *spanRunner) collect(now time.Time, s *span) {
 			sr.loop.worker.Failed(now, s.job, o.Failure)
 			sr.publishFailure(now, s.job, o.Failure)
 		default:
+			o.Join = joinOf(j, &o.Receipt)
 			results = append(results, o)
 		}
 	}
@@ -223,6 +224,17 @@ func (sr *spanRunner) collect(now time.Time, s *span) {
 		results[len(results)-1].Last = len(sr.running) == 0
 		sr.executor.Enqueue(results)
 	}
+}
+
+// joinOf returns the receipt that a result implies, or nil. The job may be nil.
+func joinOf(j *job, r *protocol.Receipt) *protocol.Receipt {
+	if j == nil {
+		return nil
+	}
+	if join, ok := j.plan.JoinOf(r); ok {
+		return &join
+	}
+	return nil
 }
 
 // ReportReceipts implements executor.Reporter.
@@ -307,5 +319,6 @@ func (sr *spanRunner) publishReceipts(now time.Time, id protocol.CID, receipts [
 	sr.loop.worker.Told(id, tasks...) // even if the job has been removed
 	if j != nil {
 		sr.loop.forward(now, j, b)
+		sr.loop.perform(now, j.coordinator.Confirmed(now, sr.id, sr.loop.confirm(now, j)))
 	}
 }

@@ -24,7 +24,7 @@ func RecordCrash(e *crash.Evidence, dir string, c *cluster.Cluster, ledgers *led
 
 	for _, r := range e.Runs {
 		run := scheduler.CrashOf(r.Task, r.Inputs, e.Crash, text)
-		fact, err := ledger.SignFact(protocol.Fact{Job: r.Job, Kind: protocol.FailedRun, At: time.Now(), Run: run}, c.Key())
+		fact, err := ledger.SignFact(&c.Seen, protocol.Fact{Job: r.Job, Kind: protocol.FailedRun, At: time.Now(), Run: run}, c.Key())
 		if err != nil {
 			return fmt.Errorf("recording a crash of job %s: %w", r.Job, err)
 		}

@@ -105,6 +105,8 @@ type Outcome struct {
 	// Uncommitted means that the job still depends on its submitter, so a copy of the result would
 	// delay the job without making it safe.
 	Uncommitted bool
+	// Join is nil, or the receipt of another task that this run has finished too; see scheduler.Plan.JoinOf.
+	Join *protocol.Receipt
 
 	memoKey *protocol.EntryName // under which to memoize the result, or nil
 	holders []peer.ID           // of a reused result that is not on this node

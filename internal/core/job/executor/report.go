@@ -96,21 +96,28 @@ func (x *Executor) publish(ctx context.Context, results []Outcome, replicate boo
 		runsProgram := len(o.Manifest.Stages[o.Receipt.Task.Stage].Steps) > 0
 		bodies[i].AddOutcome(protocol.Outcome{Portable: runsProgram && o.Manifest.Merges() && x.Cluster.Portable(x.id)})
 	}
+	for _, o := range results {
+		if o.Join != nil && len(bodies) < protocol.MaxReceiptBatch { // otherwise it is offered
+			bodies = append(bodies, *o.Join)
+		}
+	}
 	release := func() {
 		for i := range results {
 			results[i].Release()
 		}
 	}
-	signed, err := protocol.SignReceipts(bodies, x.Cluster.Key())
+	signed, err := x.Cluster.Seen.SignReceipts(bodies, x.Cluster.Key())
 	if err != nil {
 		release()
 		x.Logger.Error("failed to sign receipts", "job", job, "error", err)
 		return
 	}
-	receipts := make([]ledger.Receipt, len(results))
+	receipts := make([]ledger.Receipt, len(bodies))
+	for i := range bodies {
+		receipts[i] = ledger.Receipt{Signed: signed[i], Body: &bodies[i]}
+	}
 	var later []offer
 	for i := range results {
-		receipts[i] = ledger.Receipt{Signed: signed[i], Body: &bodies[i]}
 		if replicate {
 			before, after := x.planCopies(&results[i], signed[i])
 			x.makeCopies(ctx, before)

@@ -36,10 +36,10 @@ type Fact struct {
 }
 
 // Verify decodes the records of a message and checks their signatures. It does not check that the
-// signers are members.
-func Verify(d *protocol.Done) (Batch, error) {
+// signers are members. Seen may be nil.
+func Verify(seen *protocol.Seen, d *protocol.Done) (Batch, error) {
 	wrongJob := func() error { return fmt.Errorf("%w: it belongs to another job", protocol.ErrReceipt) }
-	receipts, err := protocol.OpenReceipts(d.Receipts)
+	receipts, err := seen.OpenReceipts(d.Receipts)
 	if err != nil {
 		return Batch{}, err
 	}
@@ -51,7 +51,7 @@ func Verify(d *protocol.Done) (Batch, error) {
 		b.Receipts = append(b.Receipts, Receipt{d.Receipts[i], r})
 	}
 	for _, signed := range d.Facts {
-		f, err := protocol.OpenFact(signed)
+		f, err := seen.OpenFact(signed)
 		if err != nil {
 			return Batch{}, err
 		}
@@ -67,11 +67,11 @@ func Verify(d *protocol.Done) (Batch, error) {
 func verifyEach(d *protocol.Done) Batch {
 	var out Batch
 	for r := range slices.Chunk(d.Receipts, 1) {
-		b, _ := Verify(&protocol.Done{Job: d.Job, Receipts: r})
+		b, _ := Verify(nil, &protocol.Done{Job: d.Job, Receipts: r})
 		out.Receipts = append(out.Receipts, b.Receipts...)
 	}
 	for f := range slices.Chunk(d.Facts, 1) {
-		b, _ := Verify(&protocol.Done{Job: d.Job, Facts: f})
+		b, _ := Verify(nil, &protocol.Done{Job: d.Job, Facts: f})
 		out.Facts = append(out.Facts, b.Facts...)
 	}
 	return out
@@ -79,12 +79,12 @@ func verifyEach(d *protocol.Done) Batch {
 
 // SignFact signs a fact and returns it as other nodes will decode it. Encoding drops the last digits
 // of its time, and a ledger would treat the two forms as different facts.
-func SignFact(f protocol.Fact, key crypto.PrivKey) (Fact, error) {
-	signed, err := protocol.SignFact(f, key)
+func SignFact(seen *protocol.Seen, f protocol.Fact, key crypto.PrivKey) (Fact, error) {
+	signed, err := seen.SignFact(f, key)
 	if err != nil {
 		return Fact{}, err
 	}
-	body, err := protocol.OpenFact(signed)
+	body, err := seen.OpenFact(signed)
 	return Fact{Signed: signed, Body: body}, err
 }
 

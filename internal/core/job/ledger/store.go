@@ -128,7 +128,7 @@ func (s *Store) Load(ctx context.Context, job protocol.CID) (Batch, error) {
 	if err != nil {
 		return Batch{}, fmt.Errorf("reading the ledger of job %s: %w", job, err)
 	}
-	b, err := Verify(d)
+	b, err := Verify(nil, d)
 	if err != nil {
 		s.log.Error("a ledger on disk is damaged; keeping its valid records", "job", job, "error", err)
 		b = verifyEach(d)

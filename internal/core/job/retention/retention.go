@@ -51,7 +51,7 @@ func (p *Policy) manifest(ctx context.Context, job protocol.CID) *protocol.Manif
 	if err != nil {
 		return nil
 	}
-	open := protocol.OpenManifest
+	open := p.Cluster.Seen.OpenManifest
 	if _, isArchived := p.Archived(job); isArchived { // it was verified when the job was loaded
 		open = protocol.ReadManifest
 	}
@@ -383,6 +383,9 @@ func (p *Policy) outcomes(ctx context.Context, s *ledger.Summary) []ledger.Outco
 
 // mayRelease verifies that enough members hold an outcome.
 func (p *Policy) mayRelease(ctx context.Context, m *protocol.Manifest, s *ledger.Summary, o ledger.Outcome) bool {
+	if slices.Equal(o.Parts, []protocol.CID{s.State.Root}) && p.mayReleaseAlone(ctx, m, s) {
+		return true
+	}
 	alive := p.Cluster.Alive()
 	var members []scheduler.Member
 	for _, member := range p.Cluster.Members() {
@@ -399,6 +402,18 @@ func (p *Policy) mayRelease(ctx context.Context, m *protocol.Manifest, s *ledger
 		p.Logger.Debug("keeping the inputs of an ended job", "job", s.State.Job, "why", r.Failed())
 	}
 	return r.Failed() == ""
+}
+
+// mayReleaseAlone applies scheduler.MayReleaseAlone to the records on this node's disk.
+func (p *Policy) mayReleaseAlone(ctx context.Context, m *protocol.Manifest, s *ledger.Summary) bool {
+	records, _ := p.Ledgers.Read(ctx, s.State.Job) // without them, the other nodes are asked
+	for _, f := range records.Facts {
+		proves := func(r ledger.Receipt) bool { return scheduler.MayReleaseAlone(m, f.Body, r.Body) }
+		if f.Body.Root == s.State.Root && slices.ContainsFunc(records.Receipts, proves) {
+			return true
+		}
+	}
+	return false
 }
 
 // MarkIntermediate implements repair.Retention. It adds what the tasks of known jobs produced, and

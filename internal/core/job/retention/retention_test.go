@@ -78,7 +78,7 @@ func (s scenario) setUp(t *testing.T) (p *Policy, job protocol.CID, names map[pr
 	}
 	signed, err := protocol.SignReceipts(receipts, node.Cluster.Key())
 	jobtest.Must(t, err)
-	b, err := ledger.Verify(&protocol.Done{Job: job, Receipts: signed})
+	b, err := ledger.Verify(nil, &protocol.Done{Job: job, Receipts: signed})
 	jobtest.Must(t, err)
 	jobtest.Must(t, p.Store.PutMetas(ledger.ReceiptRecords(job, b.Receipts)))
 

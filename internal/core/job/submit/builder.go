@@ -130,7 +130,7 @@ func (b *builder) build(ctx context.Context) (m *protocol.Manifest, doc []byte, 
 	}
 	m.Stored = b.storedInputs(*m)
 	b.decideStart(ctx, m)
-	if doc, err = protocol.SignManifest(*m, b.Cluster.Key()); err != nil {
+	if doc, err = b.Cluster.Seen.SignManifest(*m, b.Cluster.Key()); err != nil {
 		return nil, nil, fmt.Errorf("%w: %w", api.ErrInput, err)
 	}
 	return m, doc, nil

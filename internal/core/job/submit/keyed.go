@@ -16,7 +16,9 @@ import (
 
 // All submissions with one key are one job. The submitter stores the job's inputs on other nodes, records the signed
 // manifest under the key by compare-and-swap, and then commits the job. If it dies in between, the next submitter
-// finds the record and commits that same job. Each side of a partition has its own record.
+// finds the record and commits that same job. A commit that has failed may still have started the job, so such a job is
+// never canceled, and each later submitter repeats the commit while the job is open. Each side of a partition has its
+// own record.
 
 // errKeyChanged reports that another submitter has written a key since it was read.
 var errKeyChanged = errors.New("the key has changed")
@@ -115,7 +117,7 @@ func (s *Service) adopt(ctx context.Context, e *protocol.Entry, replaced protoco
 	if !isKey || id == replaced || now.After(recorded.Until) {
 		return "", nil
 	}
-	m, err := protocol.OpenManifest(recorded.Manifest)
+	m, err := s.Cluster.Seen.OpenManifest(recorded.Manifest)
 	if err != nil {
 		return "", fmt.Errorf("reading the job that has the key: %w", err)
 	}
@@ -128,8 +130,10 @@ func (s *Service) adopt(ctx context.Context, e *protocol.Entry, replaced protoco
 		return "", err
 	case st.Removal != nil:
 		return "", nil
-	case isCommitted:
+	case isCommitted && (st.State.Ended() || !mayStart):
 		return id, nil
+	case isCommitted:
+		return id, s.repeatCommit(ctx, m, recorded.Manifest)
 	}
 
 	mayExist := client.MayReturn(err)
@@ -143,4 +147,16 @@ func (s *Service) adopt(ctx context.Context, e *protocol.Entry, replaced protoco
 		return "", err
 	}
 	return "", nil
+}
+
+// repeatCommit makes sure that a job which has started has all its copies.
+func (s *Service) repeatCommit(ctx context.Context, m *protocol.Manifest, doc []byte) error {
+	_, err := s.handOver(ctx, m, doc)
+	if err == nil {
+		return nil
+	}
+	if st, unknown := s.LookUpJob(ctx, protocol.JobID(doc)); unknown == nil && st.State.Ended() { // its inputs may be gone
+		return nil
+	}
+	return err
 }

@@ -54,11 +54,11 @@ func (s *Service) Resubmit(ctx context.Context, m protocol.Manifest) (protocol.C
 	if err := s.bind(ctx, hold, &m, secrets); err != nil {
 		return "", err
 	}
-	doc, err := protocol.SignManifest(m, s.Cluster.Key())
+	doc, err := s.Cluster.Seen.SignManifest(m, s.Cluster.Key())
 	if err != nil {
 		return "", fmt.Errorf("%w: %w", api.ErrInput, err)
 	}
-	return s.deliver(ctx, &m, doc)
+	return s.deliverOrCancel(ctx, &m, doc)
 }
 
 // checkDependencies fails with api.ErrInput if a job is unknown, because it could never finish. For the

@@ -13,6 +13,7 @@ import (
 	"log/slog"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
@@ -55,6 +56,7 @@ type Service struct {
 	Stat StatFunc // finds the directories that jobs mount
 	// JobState and LookUpJob are the methods State and Lookup of client.Client.
 	JobState, LookUpJob func(context.Context, protocol.CID) (protocol.JobState, error)
+	Cancel              func(context.Context, protocol.CID) error // as client.Client.Cancel
 	// Runnable fails with api.ErrNoCapableNode if no live node can run one of a job's stages.
 	Runnable  func(context.Context, *protocol.Manifest) error
 	EarlyJobs *EarlyJobs
@@ -88,7 +90,7 @@ func (s *Service) Submit(ctx context.Context, spec api.JobSpec, progress api.Pro
 		if err := hold.Snapshot(ctx); err != nil {
 			return "", fmt.Errorf("storing the job's inputs: %w", err)
 		}
-		return s.deliver(ctx, m, doc)
+		return s.deliverOrCancel(ctx, m, doc)
 	}
 	if err := s.checkRunnable(ctx, m); err != nil {
 		return "", err
@@ -107,15 +109,38 @@ func (s *Service) checkRunnable(ctx context.Context, m *protocol.Manifest) error
 	return nil
 }
 
-// deliver stores a signed manifest and hands it to the job's coordinators.
+// deliverOrCancel is deliver for a job without a key. A commit that fails may have started the job on some nodes, and
+// the user would submit a second one, so it tries to cancel the first.
+func (s *Service) deliverOrCancel(ctx context.Context, m *protocol.Manifest, doc []byte) (protocol.CID, error) {
+	id, err := s.deliver(ctx, m, doc)
+	if !errors.As(err, new(unconfirmedError)) || ctx.Err() != nil {
+		return id, err
+	}
+	if s.Cancel(ctx, id) == nil {
+		return id, fmt.Errorf("%w; job %s was cancelled, but some of its tasks may have run", err, id)
+	}
+	return id, fmt.Errorf("%w; job %s may still run, so check its status before you submit it again", err, id)
+}
+
+// unconfirmedError reports that coordinators were asked to commit a job, and none has confirmed that.
+type unconfirmedError struct{ why string }
+
+func (e unconfirmedError) Error() string { return "no steward accepted the job: " + e.why }
+
+// deliver checks that a new job can run, and commits it.
 func (s *Service) deliver(ctx context.Context, m *protocol.Manifest, doc []byte) (protocol.CID, error) {
-	id := protocol.JobID(doc)
-	defer s.Replicas.Writes.Mark(id)(nil) // a holder also needs every member's word that the job does not exist
 	if m.Policy.WaitForNode {
 		if err := s.checkRunnable(ctx, m); err != nil {
 			return "", err
 		}
 	}
+	return s.handOver(ctx, m, doc)
+}
+
+// handOver stores a signed manifest and hands it to the job's coordinators.
+func (s *Service) handOver(ctx context.Context, m *protocol.Manifest, doc []byte) (protocol.CID, error) {
+	id := protocol.JobID(doc)
+	defer s.Replicas.Writes.Mark(id)(nil) // a holder also needs every member's word that the job does not exist
 	if err := s.Store.Put(ctx, id, doc); err != nil {
 		return "", fmt.Errorf("storing the manifest: %w", err)
 	}
@@ -158,15 +183,20 @@ func commit(ctx context.Context, c *cluster.Cluster, replicas *replica.Service, 
 	defer cancel(nil)
 	q, candidates := &protocol.Submit{Manifest: doc, Sent: inline, InputCopies: inputCopies}, m.Copies+replica.MaxHoldFailures
 	h := scheduler.NewHedge(1, c.PortableCoordinators().Stewards(protocol.JobID(doc), candidates, c.Readers(m, c.Storing())), candidates)
+	var pause atomic.Int64 // that a coordinator which is behind has asked for
 	err = c.Wire.Drive(ctx, rpc.Hedged{Hedge: h}, func(ctx context.Context, a scheduler.Ask) (scheduler.Reply, error) {
 		answer, err := rpc.Ask(ctx, c.Wire, a.To, protocol.SubmitCall, q, rpc.HoldWait)
 		if refusal := noCapableNode(answer); refusal != nil { // the others would say the same
 			cancel(refusal)
 		}
+		if err == nil {
+			pause.Store(int64(answer.Pause))
+		}
 		return rpc.ReplyOf(answer), err
 	})
 	switch {
 	case err == nil && len(h.Did()) > 0:
+		lifetime.Sleep(ctx, time.Duration(pause.Load())) // the job is committed even if this is cut short
 		return nil
 	case ctx.Err() != nil:
 		return context.Cause(ctx)
@@ -174,7 +204,7 @@ func commit(ctx context.Context, c *cluster.Cluster, replicas *replica.Service, 
 	if h.Why() == "" { // none was left to ask
 		return errNoCoordinator(c)
 	}
-	return fmt.Errorf("no steward accepted the job: %s", h.Why())
+	return unconfirmedError{h.Why()}
 }
 
 // maxNamed bounds the nodes that an error names.

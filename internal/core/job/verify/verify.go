@@ -68,7 +68,7 @@ func (v Verifier) OpenAll(ctx context.Context, from peer.ID, d *protocol.Done) (
 // The signers may be members of another region or long absent, so it asks the peer for the certificates
 // that this node lacks.
 func (v Verifier) OpenFrom(ctx context.Context, from peer.ID, d *protocol.Done) (ledger.Batch, error) {
-	b, err := ledger.Verify(d)
+	b, err := ledger.Verify(&v.Cluster.Seen, d)
 	if err != nil {
 		return ledger.Batch{}, err
 	}

@@ -97,6 +97,8 @@ type Cluster struct {
 	Membership
 	Wire  *rpc.Wire
 	Clock *Clock
+	// Seen signs and opens the manifests and records of jobs, so that this node verifies each signature once.
+	Seen protocol.Seen
 
 	cfg            Config
 	capabilities   sync.Map // peer.ID -> capabilities

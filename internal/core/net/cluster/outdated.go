@@ -59,3 +59,17 @@ func (c *Cluster) CheckReaders(ctx context.Context, m *protocol.Manifest) error 
 	return fmt.Errorf("%w (%s), which cannot coordinate a call with a delay; update meshnode there and restart it, or stop that node",
 		api.ErrOldMembers, quantity.JoinUpTo(names, ", ", maxOutdatedNamed))
 }
+
+// AllHave reports whether all the given members are known to have a feature that has a label.
+func (c *Cluster) AllHave(f protocol.Feature, ids []peer.ID) bool {
+	found := 0
+	for _, member := range c.Members() {
+		if !slices.Contains(ids, member.ID) {
+			continue
+		}
+		if has, _ := c.capabilitiesOf(member); protocol.ByLabels(has.Labels).Has(f) {
+			found++
+		}
+	}
+	return found == len(ids)
+}

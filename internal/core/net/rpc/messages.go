@@ -18,6 +18,9 @@ const (
 	// maxOutbox bounds the messages queued for one peer. Further ones are dropped, which the
 	// protocol allows for any message.
 	maxOutbox = 1024
+	// heartbeatRoom is further room that only heartbeats may take, so that a flood of other messages does not make this
+	// node look silent. They do not pass those messages, because a heartbeat omits the tasks of an earlier Done.
+	heartbeatRoom = 64
 	// outboxIdle is how long a stream without messages is kept.
 	outboxIdle = time.Minute
 	// MaxStreams bounds the message streams that one peer may have open here.
@@ -39,15 +42,19 @@ func (w *Wire) Send(to peer.ID, m protocol.Message) {
 	defer w.mu.Unlock()
 	box := w.outboxes[to]
 	if box == nil {
-		box = make(chan []byte, maxOutbox)
+		box = make(chan []byte, maxOutbox+heartbeatRoom)
 		w.outboxes[to] = box
 		w.group.Run(func(ctx context.Context) { w.deliver(ctx, to, box) })
 	}
-	select {
-	case box <- frame:
-	default:
-		w.cfg.Logger.Debug("message dropped, peer is slow", "peer", to)
+	room := maxOutbox
+	if isHeartbeat(m) {
+		room += heartbeatRoom
 	}
+	if len(box) >= room {
+		w.cfg.Logger.Debug("message dropped, peer is slow", "peer", to)
+		return
+	}
+	box <- frame // only senders that hold w.mu fill the box
 }
 
 // deliver sends one peer's messages until its queue has been empty for a while.
