@@ -22,10 +22,20 @@ func TestSubmitSkipsUnresponsiveNode(t *testing.T) {
 	nodes := startMesh(t, 5)
 	release := make(chan struct{})
 	t.Cleanup(func() { close(release) })
-	nodes[4].core.Mesh.Host().SetStreamHandler(protocol.CallProtocol, func(s network.Stream) {
+	hang := func(s network.Stream) {
 		<-release
 		_ = s.Reset()
-	})
+	}
+	host := nodes[4].core.Mesh.Host()
+	host.SetStreamHandler(protocol.CallProtocol, hang)
+	host.SetStreamHandler(protocol.CallProtocol2, hang)
+	for _, conn := range host.Network().Conns() {
+		for _, s := range conn.GetStreams() {
+			if s.Protocol() == protocol.CallProtocol2 {
+				_ = s.Reset() // it would still be served
+			}
+		}
+	}
 	path, _ := writeLines(t, 1)
 	// The node keeps fetching small blocks, as a worker would. That must not pass for progress.
 	ctx, stop := context.WithCancel(t.Context())

@@ -189,8 +189,10 @@ const (
 	//
 	// Deprecated: No node opens or accepts it. Use JobProtocol.
 	JobProtocol2 = "/meshnode/job/2"
-	// CallProtocol carries RPCs.
+	// CallProtocol carries one RPC on each stream.
 	CallProtocol = "/meshnode/call/1"
+	// CallProtocol2 carries many RPCs on one stream. The releases ae114bf3 and f4779dd9 lack it.
+	CallProtocol2 = "/meshnode/call/2"
 	// BlockProtocol transfers blocks.
 	BlockProtocol = "/meshnode/block/1"
 	// GossipProtocol carries the packets and streams of the failure detector.

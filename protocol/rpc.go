@@ -8,7 +8,7 @@ import (
 )
 
 // Call describes an RPC between nodes, with request type Q and response type A. It runs on a stream
-// of CallProtocol. The types may be declared in any package.
+// of CallProtocol or CallProtocol2. The types may be declared in any package.
 type Call[Q Question, A Answer] struct {
 	// Number identifies the RPC on the wire. Numbers must never be reused.
 	Number int

@@ -5,13 +5,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"sync"
+	"io"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/multiformats/go-multistream"
 
-	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/disk"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -108,26 +108,63 @@ func Tell[Q protocol.Question, A protocol.Answer](w *Wire, to peer.ID, c protoco
 	}
 }
 
-// roundTrip sends an encoded request to a peer and returns the encoded answer.
+// roundTrip sends an encoded request to a peer and returns the encoded answer. It uses the peer's
+// shared stream if that is ready, and otherwise a stream of its own.
 func (w *Wire) roundTrip(ctx context.Context, to peer.ID, name string, question []byte) ([]byte, error) {
 	ctx, end := w.cfg.While(ctx, to)
 	defer end()
-	s, err := w.cfg.Host.NewStream(ctx, to, protocol.CallProtocol)
+	if ctx.Err() != nil {
+		return nil, context.Cause(ctx)
+	}
+	if len(question) > maxPart {
+		return w.roundTripAlone(ctx, to, name, question)
+	}
+	shared, call := w.sharing.start(to, question)
+	if call == nil {
+		return w.roundTripAlone(ctx, to, name, question)
+	}
+
+	w.sent.Add(name)
+	answer, err := shared.await(ctx, call)
+	if errors.Is(err, errUnserved) {
+		return w.roundTripAlone(ctx, to, "", question) // it is already counted
+	}
+	return answer, err
+}
+
+// roundTripAlone makes a call on a stream of its own, and counts it under name.
+func (w *Wire) roundTripAlone(ctx context.Context, to peer.ID, name string, question []byte) ([]byte, error) {
+	s, rw, err := w.openAlone(ctx, to)
 	if err != nil {
 		return nil, err
 	}
 	defer s.Reset()
 	stop := context.AfterFunc(ctx, func() { _ = s.Reset() })
 	defer stop()
-	if err := protocol.WriteFrame(s, question); err != nil {
+	if err := protocol.WriteFrame(rw, question); err != nil {
 		return nil, errors.Join(err, context.Cause(ctx))
 	}
 	w.sent.Add(name)
-	answer, err := protocol.ReadFrame(bufio.NewReader(s), protocol.MaxMessage)
+	answer, err := protocol.ReadFrame(bufio.NewReader(rw), protocol.MaxMessage)
 	if err != nil {
 		return nil, errors.Join(err, context.Cause(ctx))
 	}
 	return answer, nil
+}
+
+// openAlone opens the stream for one call, whose data must go through rw. Among several
+// connections it does not let libp2p choose; see bestConn.
+func (w *Wire) openAlone(ctx context.Context, to peer.ID) (s network.Stream, rw io.ReadWriter, err error) {
+	conns := openConns(w.cfg.Host.Network(), to)
+	if len(conns) < 2 {
+		s, err = w.cfg.Host.NewStream(ctx, to, protocol.CallProtocol)
+		return s, s, err
+	}
+	s, err = newStream(ctx, bestConn(conns), protocol.CallProtocol)
+	if err != nil {
+		return nil, nil, err
+	}
+	return s, multistream.NewMSSelect(s, protocol.CallProtocol), nil
 }
 
 // RemoteError is the error message that a called node returned.
@@ -140,107 +177,4 @@ func checkAnswer[A protocol.Answer](a *A) (*A, error) {
 		return a, RemoteError(why)
 	}
 	return a, nil
-}
-
-func (w *Wire) serveCall(s network.Stream) {
-	leave, ok := w.group.Enter()
-	if !ok {
-		_ = s.Reset()
-		return
-	}
-	defer leave()
-	defer s.Close() // a reset could overtake the answer
-	select {
-	case w.calls <- struct{}{}:
-		defer func() { <-w.calls }()
-	default:
-		w.cfg.Refused(api.RefusedFlood)
-		w.refuse(s, "busy: too many calls at once")
-		return
-	}
-	_ = s.SetReadDeadline(time.Now().Add(readTimeout))
-	in := bufio.NewReader(s)
-	frame, err := protocol.ReadFrame(in, protocol.MaxMessage)
-	if err != nil {
-		w.cfg.Refused(CauseOf(err))
-		_ = s.Reset()
-		return
-	}
-	name, answer, err := w.open(frame)
-	if err != nil {
-		w.cfg.Refused(badFrame(err))
-		w.refuse(s, err.Error())
-		return
-	}
-	w.received.Add(name)
-	from := s.Conn().RemotePeer()
-	if !w.allows(from) {
-		w.refuse(s, "not a member of this mesh")
-		return
-	}
-	ctx, cancel := context.WithCancel(w.group.Context())
-	defer cancel()
-	w.group.Go(func() { // cancel the handler when the caller goes away
-		_ = s.SetReadDeadline(time.Time{})
-		_, _ = in.ReadByte()
-		cancel()
-	})
-	var once sync.Once
-	defer w.onStall(func() { // a handler that is stuck on its disk would never answer
-		once.Do(func() { w.refuse(s, fmt.Sprintf("the %s call made no progress for %s", name, w.stall)) })
-		cancel()
-	})()
-	a := answer(ctx, from)
-	once.Do(func() { w.reply(s, a) })
-}
-
-// onStall calls f once w.stall has passed both since now and since this node last received block
-// data, unless stop is called first.
-func (w *Wire) onStall(f func()) (stop func()) {
-	stopped := make(chan struct{})
-	first := time.AfterFunc(w.stall, func() { // most calls never need this goroutine
-		for {
-			left := w.stall - time.Since(w.cfg.Progress())
-			if left <= 0 {
-				f()
-				return
-			}
-			select {
-			case <-time.After(left):
-			case <-stopped:
-				return
-			}
-		}
-	})
-	return func() {
-		first.Stop()
-		close(stopped)
-	}
-}
-
-// open decodes a request, and returns the call's name and the function that answers it.
-func (w *Wire) open(frame []byte) (name string, answer func(context.Context, peer.ID) any, err error) {
-	number, question, err := protocol.DecodeCall(frame)
-	if err != nil {
-		return "", nil, err
-	}
-	h := w.handlers[number]
-	if h == nil {
-		return "", nil, fmt.Errorf("%w: this node does not support call %d; it may run an earlier release", protocol.ErrBounds, number)
-	}
-	q, err := h.decode(question)
-	answer = func(ctx context.Context, from peer.ID) any { return h.answer(ctx, from, q) }
-	return h.name, answer, err
-}
-
-func (w *Wire) refuse(s network.Stream, why string) {
-	w.reply(s, protocol.Answerer{Error: protocol.Cut(why, protocol.MaxText)})
-}
-
-func (w *Wire) reply(s network.Stream, answer any) {
-	_ = s.SetWriteDeadline(time.Now().Add(writeTimeout))
-	if err := protocol.WriteFrame(s, protocol.Encode(answer)); err != nil {
-		w.cfg.Logger.Debug("failed to send an RPC answer", "peer", s.Conn().RemotePeer(), "error", err)
-		_ = s.Reset()
-	}
 }

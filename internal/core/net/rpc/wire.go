@@ -5,6 +5,8 @@
 // [Wire.Start]. [Wire.Send] queues a message without blocking, and [Ask] makes a call. A Wire
 // bounds each peer's streams, messages and calls, and counts what it sends and receives.
 //
+// Frequent calls to a peer share one stream. Any other call has a stream of its own.
+//
 // All methods are safe for concurrent use. Start and Close are called once each, in that order.
 // Close waits for all handlers to return.
 package rpc
@@ -116,6 +118,7 @@ type Wire struct {
 	streams        map[libp2p.ID]network.StreamHandler
 	stall          time.Duration   // stallTimeout
 	group          *lifetime.Group // stopped by Close; the parent of all streams, dials and handlers
+	sharing        *sharing
 
 	mu       sync.Mutex
 	outboxes map[peer.ID]chan []byte
@@ -128,8 +131,9 @@ func New(cfg Config) *Wire {
 		cfg: cfg.withDefaults(), calls: make(chan struct{}, maxCalls), handlers: map[int]*handler{},
 		outboxes: map[peer.ID]chan []byte{}, inbound: map[peer.ID]int{}, stall: stallTimeout, group: lifetime.NewGroup(),
 	}
+	w.sharing = newSharing(w.cfg, w.group)
 	w.streams = map[libp2p.ID]network.StreamHandler{
-		protocol.CallProtocol: w.serveCall, protocol.JobProtocol: w.serveMessages,
+		protocol.CallProtocol: w.serveAlone, protocol.CallProtocol2: w.serveShared, protocol.JobProtocol: w.serveMessages,
 	}
 	return w
 }
@@ -159,6 +163,7 @@ func (w *Wire) Close() {
 		w.cfg.Host.RemoveStreamHandler(id)
 	}
 	w.group.Stop()
+	w.sharing.stop()
 	w.group.Wait()
 }
 

@@ -22,7 +22,7 @@ import (
 const testTimeout = time.Minute
 
 // twoHosts returns two connected hosts on loopback.
-func twoHosts(t *testing.T) (host.Host, host.Host) {
+func twoHosts(t testing.TB) (host.Host, host.Host) {
 	t.Helper()
 	var hosts [2]host.Host
 	for i := range hosts {
