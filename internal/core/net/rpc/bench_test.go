@@ -9,6 +9,7 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/meshnode/meshnode/internal/core/net/mesh/meshtest"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -24,6 +25,10 @@ func BenchmarkSmallCall(b *testing.B) {
 				return &protocol.HeldAnswer{Held: []bool{true}}, nil
 			})
 			to.Start()
+			meshtest.Await(b, "the peer to list its protocols", func() bool {
+				listed, _ := here.Peerstore().SupportsProtocols(there.ID(), protocol.CallProtocol2)
+				return len(listed) > 0
+			})
 			q := &protocol.Held{Roots: []protocol.CID{EmptyBlock}}
 
 			b.ReportAllocs()
