@@ -122,11 +122,12 @@ func TestCallEncodingIsStable(t *testing.T) {
 		was[name] = b
 	}
 	for _, s := range samples(t) {
-		if got := hex.EncodeToString(s.question); got != was[s.name] {
-			t.Errorf("%s encodes as %s, want %s", s.name, got, was[s.name])
+		name := strings.ReplaceAll(s.name, " ", "-")
+		if got := hex.EncodeToString(s.question); got != was[name] {
+			t.Errorf("%s encodes as %s, want %s", s.name, got, was[name])
 		}
-		answer := s.name + "-answer"
-		if s.number > LookCall.Number { // the entry RPCs share one response
+		answer := name + "-answer"
+		if s.number > LookCall.Number && s.name != CommitSmallCall.Name { // the entry RPCs share one response
 			answer = "look-answer"
 		}
 		if got := hex.EncodeToString(s.answer); got != was[answer] {

@@ -51,7 +51,7 @@ func (l *life) begin() {
 	switch {
 	case !l.s.m.Early:
 		l.submitter.submit()
-	case l.s.link != nil:
+	case l.s.link != nil || l.s.commitsLate:
 		l.submitter.startEarly(time.Hour)
 	default:
 		l.submitter.startEarly(l.s.upTo(l.s.span()))

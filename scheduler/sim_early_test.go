@@ -51,6 +51,7 @@ var earlyLives = []class{
 	{"the submitter restarts", func(c *scenario, rng *rand.Rand) { c.faults = []func(*sim){submitterRestarts} }},
 	{"holders and submitter die", func(c *scenario, rng *rand.Rand) { c.faults = []func(*sim){holdersRestart, submitterDiesLater} }},
 	{"the submitter hangs", func(c *scenario, rng *rand.Rand) { c.faults = []func(*sim){submitterHangs} }},
+	{"the job ends first", func(c *scenario, rng *rand.Rand) { c.commitsLate = true }},
 	{"a partition", func(c *scenario, rng *rand.Rand) { c.faults = []func(*sim){partition} }},
 	{"results are lost", func(c *scenario, rng *rand.Rand) { c.loseParts, c.faults = 1, []func(*sim){loseBlocks} }},
 }

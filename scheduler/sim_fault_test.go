@@ -40,6 +40,7 @@ type scenario struct {
 	stuck                    int           // tasks whose first run never ends
 	overruns                 float64       // the share of runs that take far longer than others
 	whole                    bool          // simulate the job's whole lifetime; see life
+	commitsLate              bool          // an early job ends before its commit is due
 	blind                    bool          // views show hung nodes as alive
 	resources                bool          // nodes have GPUs and licenses; see simNode.has
 	careful                  bool          // nodes leave only by draining, so no result may be lost

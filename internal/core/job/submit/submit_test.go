@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"sync/atomic"
 	"testing"
 
@@ -44,7 +45,16 @@ func TestSubmitRetries(t *testing.T) {
 						return &protocol.SubmitAnswer{Copies: 1}, err
 					})
 				}})
+				var canceled protocol.CID
+				s.Cancel = func(_ context.Context, job protocol.CID) error {
+					canceled = job
+					return api.ErrUnknownJob
+				}
 				job, err := s.Submit(t.Context(), jobtest.Spec(t, "f@1", "a\n"), nil)
+				mayRun := !c.ok && !errors.Is(c.with, api.ErrNoCapableNode)
+				if warns := strings.Contains(fmt.Sprint(err), "job "+job.String()+" may still run"); warns != mayRun || (canceled == job) != mayRun {
+					t.Errorf("canceled %q, and got the error %v", canceled, err)
+				}
 				if (err == nil) != c.ok || errors.Is(err, api.ErrNoCapableNode) != errors.Is(c.with, api.ErrNoCapableNode) {
 					t.Errorf("got the error %v", err)
 				}

@@ -83,6 +83,22 @@ func TestWireNeverBlocks(t *testing.T) {
 	goleak.VerifyNone(t, before)
 }
 
+// TestHeartbeatsHaveRoom fills the outbox of a peer to which nothing is being delivered.
+func TestHeartbeatsHaveRoom(t *testing.T) {
+	a, b := twoHosts(t)
+	from := New(Config{Host: a})
+	defer from.Close()
+	box := make(chan []byte, maxOutbox+heartbeatRoom)
+	from.outboxes[b.ID()] = box
+	for range 2 * maxOutbox {
+		from.Send(b.ID(), &protocol.Release{})
+	}
+	from.Send(b.ID(), &protocol.Ping{})
+	if len(box) != maxOutbox+1 {
+		t.Errorf("%d messages are queued, want %d and the heartbeat", len(box), maxOutbox)
+	}
+}
+
 func TestWireDropsBadMessages(t *testing.T) {
 	a, b := twoHosts(t)
 	to := New(Config{Host: b, Receive: func(context.Context, peer.ID, protocol.Message) { t.Error("a bad message was received") }})
