@@ -175,15 +175,13 @@ func (c *Commit) discountFull() {
 }
 
 func (c *Commit) factStored() {
-	const submitAgain = "; submit it again, which will not create a second job"
 	c.discountFull()
 	if did := len(c.hedge.Did()); did < c.copies-1 {
-		why := fmt.Sprintf("only %d of %d nodes could record the job's commit: %s", did+1, c.copies, c.hedge.Why())
-		c.fail(why + submitAgain)
+		c.fail(fmt.Sprintf("only %d of %d nodes could record the job's commit: %s", did+1, c.copies, c.hedge.Why()))
 		return
 	}
 	if c.lacksStationaryCopy() {
-		c.fail("no stationary node could record the job's commit: " + c.hedge.Why() + submitAgain)
+		c.fail("no stationary node could record the job's commit: " + c.hedge.Why())
 		return
 	}
 	c.ended = true

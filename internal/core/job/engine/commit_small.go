@@ -6,6 +6,9 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/meshnode/meshnode/internal/core/job/ledger"
 	"github.com/meshnode/meshnode/internal/core/net/rpc"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/scheduler"
@@ -14,53 +17,60 @@ import (
 // commitInRound drives a scheduler.CommitRound for a job whose blocks are all in c.inline.
 //
 // The round of a job that is committed already spreads the facts that it has, so that a submitter may repeat it any
-// number of times. Such a job may be running elsewhere, so this node does not skip its takeover.
+// number of times. The job may be running elsewhere then, so only the node that has signed its commit begins it.
 func (cm *committer) commitInRound(ctx context.Context, m *protocol.Manifest, c *commit) (copies int, err error) {
 	round := scheduler.NewCommitRound(c.job, m.Copies, cm.id, cm.Cluster.Readers(m, cm.Cluster.Storing()))
 	round.RankLast(cm.Cluster.HolderRanking().Portables)
 	round.Doubt(c.silent)
-	aim := round.Copies()
-	fact, err := c.fact(aim)
-	if err != nil {
-		return 0, err
-	}
+
 	q := &protocol.CommitSmall{Job: c.job, Sent: c.inline}
-	cm.withJob(ctx, c.job, func(_ time.Time, j *job) { q.Facts = j.plan.Ledger.Stated(protocol.Committed) })
-	isRepeated := len(q.Facts) > 0
-	if !isRepeated {
-		q.Facts = []protocol.Signed{fact.Signed}
+	var own *ledger.Fact
+	cm.withJob(ctx, c.job, func(_ time.Time, j *job) { q.Facts, own = j.plan.Ledger.Stated(protocol.Committed), j.unbegun })
+	if len(q.Facts) == 0 {
+		fact, err := c.fact(round.Copies())
+		if err != nil {
+			return 0, err
+		}
+		q.Facts, own = []protocol.Signed{fact.Signed}, &fact
 	}
 
 	err = cm.Cluster.Wire.Drive(ctx, round, func(ctx context.Context, a scheduler.Ask) (scheduler.Reply, error) {
 		answer, err := rpc.Ask(ctx, cm.Cluster.Wire, a.To, protocol.CommitSmallCall, q, rpc.HoldWait)
 		return rpc.ReplyOf(answer), err
 	})
+	if why := round.Failed(); err == nil && why != "" {
+		err = errors.New(why)
+	}
 	if err != nil {
+		cm.withJob(cm.Group.Context(), c.job, func(_ time.Time, j *job) { j.unbegun = own })
 		return 0, err
 	}
-	if why := round.Failed(); why != "" {
-		return 0, errors.New(why)
+	if own != nil {
+		cm.beginAfterRound(ctx, m, *own, round)
 	}
-	if isRepeated {
-		return round.Copies(), nil
-	}
-
-	begin := cm.beginning(ctx, m, fact, round.Holders())
-	cm.withJob(ctx, c.job, func(now time.Time, j *job) {
-		begin(now, j)
-		if round.Copies() < aim { // the first fact had to be signed before the replies
-			cm.loop.publish(now, protocol.Fact{Job: c.job, Kind: protocol.Committed, Copies: aim, InputCopies: round.Copies()})
-		}
-	})
 	return round.Copies(), nil
 }
 
+// beginAfterRound starts offering a job's tasks. Its commit had to be signed before any reply, so a second one corrects
+// the number of copies if necessary.
+func (cm *committer) beginAfterRound(ctx context.Context, m *protocol.Manifest, commit ledger.Fact, round *scheduler.CommitRound) {
+	begin, id := cm.beginning(ctx, m, commit, round.Holders()), commit.Body.Job
+	cm.withJob(ctx, id, func(now time.Time, j *job) {
+		j.unbegun = nil
+		begin(now, j)
+		if stated := commit.Body.Copies; round.Copies() < stated {
+			cm.loop.publish(now, protocol.Fact{Job: id, Kind: protocol.Committed, Copies: stated, InputCopies: round.Copies()})
+		}
+	})
+}
+
 // acceptSmall stores all of a small job with its commit, and flushes them.
-func (e *Engine) acceptSmall(ctx context.Context, q *protocol.CommitSmall) error {
+func (e *Engine) acceptSmall(ctx context.Context, from peer.ID, q *protocol.CommitSmall) error {
 	if e.Summary(ctx, q.Job).Removed() {
 		return fmt.Errorf("job %s was removed", q.Job)
 	}
-	if err := e.Replicas.StoreInline(ctx, q.Sent); err != nil {
+	store := func() error { return e.Replicas.StoreInline(ctx, q.Sent) }
+	if err := e.Replicas.Space.WithRoom(ctx, store); err != nil {
 		return fmt.Errorf("storing the job: %w", err)
 	}
 	m, err := e.Replicas.Manifest(ctx, q.Job, nil)
@@ -71,7 +81,7 @@ func (e *Engine) acceptSmall(ctx context.Context, q *protocol.CommitSmall) error
 		return err
 	}
 
-	b, err := e.verify.Open(ctx, &protocol.Done{Job: q.Job, Facts: q.Facts})
+	b, err := e.verify.OpenAll(ctx, from, &protocol.Done{Job: q.Job, Facts: q.Facts})
 	if err != nil {
 		return err
 	}

@@ -48,10 +48,10 @@ func (e *Engine) register(w *rpc.Wire) {
 		}
 		return &protocol.PlainAnswer{Answerer: e.Replicas.Room()}, err
 	})
-	rpc.Handle(w, protocol.CommitSmallCall, func(ctx context.Context, _ peer.ID, q *protocol.CommitSmall) (*protocol.PlainAnswer, error) {
+	rpc.Handle(w, protocol.CommitSmallCall, func(ctx context.Context, from peer.ID, q *protocol.CommitSmall) (*protocol.PlainAnswer, error) {
 		err := replica.ErrDraining
 		if !e.Cluster.Leaving() {
-			err = e.acceptSmall(ctx, q)
+			err = e.acceptSmall(ctx, from, q)
 		}
 		return &protocol.PlainAnswer{Answerer: e.Replicas.Room()}, err
 	})

@@ -47,6 +47,9 @@ type job struct {
 	exitLogs  []func()         // see keepLog
 	preparing preparing.Reports
 
+	// unbegun is the commit that this node has signed for a round that has not succeeded yet, or nil.
+	unbegun *ledger.Fact
+
 	awaitsCommit bool   // this node has started the job early, and its commit has not returned
 	commitError  string // why the last attempt to commit it failed
 	milestone    milestone
@@ -328,11 +331,11 @@ func (d *deps) endedGroup(id protocol.CID, home string, want, copies int, since 
 	return g
 }
 
-// broadcast sends the facts of one kind to every node that works on a job, except to the author of the only one.
+// broadcast sends the facts of one kind to every node that works on a job, unless that node has made it final itself.
 func (l *loop) broadcast(j *job, kind protocol.FactKind) {
 	facts := j.plan.Ledger.Stated(kind)
 	for _, to := range l.Cluster.Others(j.coordinator.Involved()) {
-		if f := j.plan.Ledger.Fact(kind); f != nil && f.By == to && len(facts) == 1 {
+		if f := j.plan.Ledger.Fact(kind); kind == protocol.Final && len(facts) == 1 && f.By == to {
 			continue
 		}
 		l.send(to, &protocol.Done{Job: j.plan.Job, Facts: facts})

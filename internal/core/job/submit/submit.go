@@ -36,6 +36,8 @@ const (
 	// maxAttempts bounds the attempts to reach a job's coordinators, which may change meanwhile.
 	maxAttempts = 6
 	retryDelay  = 300 * time.Millisecond
+	// cancelWait bounds the attempt to cancel a job whose commit has failed.
+	cancelWait = 3 * time.Second
 )
 
 // FileImporter stores local files; see content.Service.
@@ -113,19 +115,25 @@ func (s *Service) checkRunnable(ctx context.Context, m *protocol.Manifest) error
 // the user would submit a second one, so it tries to cancel the first.
 func (s *Service) deliverOrCancel(ctx context.Context, m *protocol.Manifest, doc []byte) (protocol.CID, error) {
 	id, err := s.deliver(ctx, m, doc)
-	if !errors.As(err, new(unconfirmedError)) || ctx.Err() != nil {
+	if !errors.As(err, new(unconfirmedError)) {
 		return id, err
 	}
-	if s.Cancel(ctx, id) == nil {
+
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cancelWait) // the user may have interrupted the commit
+	defer cancel()
+	switch refusal := s.Cancel(ctx, id); {
+	case refusal == nil:
 		return id, fmt.Errorf("%w; job %s was cancelled, but some of its tasks may have run", err, id)
+	case errors.Is(refusal, api.ErrEnded):
+		return id, fmt.Errorf("%w; job %s has started nevertheless and has ended, so check its status before you submit it again", err, id)
 	}
 	return id, fmt.Errorf("%w; job %s may still run, so check its status before you submit it again", err, id)
 }
 
-// unconfirmedError reports that coordinators were asked to commit a job, and none has confirmed that.
-type unconfirmedError struct{ why string }
+// unconfirmedError marks the failure of a commit that may have reached some nodes.
+type unconfirmedError struct{ error }
 
-func (e unconfirmedError) Error() string { return "no steward accepted the job: " + e.why }
+func (e unconfirmedError) Unwrap() error { return e.error }
 
 // deliver checks that a new job can run, and commits it.
 func (s *Service) deliver(ctx context.Context, m *protocol.Manifest, doc []byte) (protocol.CID, error) {
@@ -144,18 +152,28 @@ func (s *Service) handOver(ctx context.Context, m *protocol.Manifest, doc []byte
 	if err := s.Store.Put(ctx, id, doc); err != nil {
 		return "", fmt.Errorf("storing the manifest: %w", err)
 	}
+
+	mayHaveStarted := false
 	for attempt := 1; ; attempt++ {
 		err := commit(ctx, s.Cluster, s.Replicas, m, doc)
+		if err == nil {
+			return id, nil
+		}
+		mayHaveStarted = mayHaveStarted || errors.As(err, new(unconfirmedError))
 		switch {
 		case errors.Is(err, api.ErrNoCapableNode):
-			return id, s.Cluster.ExplainBuilds(err, funcsOf(m))
-		case err == nil || ctx.Err() != nil || attempt == maxAttempts:
-			return id, err
+			err = s.Cluster.ExplainBuilds(err, funcsOf(m))
+		case ctx.Err() == nil && attempt < maxAttempts:
+			s.Logger.Info("retrying a submission", "job", id, "error", err)
+			if lifetime.Sleep(ctx, retryDelay) {
+				continue
+			}
+			err = ctx.Err()
 		}
-		s.Logger.Info("retrying a submission", "job", id, "error", err)
-		if !lifetime.Sleep(ctx, retryDelay) {
-			return id, ctx.Err()
+		if mayHaveStarted { // whatever has ended the last attempt
+			err = unconfirmedError{err}
 		}
+		return id, err
 	}
 }
 
@@ -198,13 +216,15 @@ func commit(ctx context.Context, c *cluster.Cluster, replicas *replica.Service, 
 	case err == nil && len(h.Did()) > 0:
 		lifetime.Sleep(ctx, time.Duration(pause.Load())) // the job is committed even if this is cut short
 		return nil
-	case ctx.Err() != nil:
+	case errors.Is(context.Cause(ctx), api.ErrNoCapableNode):
 		return context.Cause(ctx)
+	case ctx.Err() != nil:
+		return unconfirmedError{context.Cause(ctx)}
 	}
 	if h.Why() == "" { // none was left to ask
 		return errNoCoordinator(c)
 	}
-	return unconfirmedError{h.Why()}
+	return unconfirmedError{fmt.Errorf("no steward accepted the job: %s", h.Why())}
 }
 
 // maxNamed bounds the nodes that an error names.

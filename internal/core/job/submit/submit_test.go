@@ -69,6 +69,27 @@ func TestSubmitRetries(t *testing.T) {
 	}
 }
 
+// TestInterruptedSubmitCancels checks that a job whose commit was under way is canceled, although the caller has left.
+func TestInterruptedSubmitCancels(t *testing.T) {
+	clustertest.Run(t, func(t *testing.T) {
+		ctx, interrupt := context.WithCancel(t.Context())
+		var s *Service
+		clustertest.New(t, clustertest.Config{Members: 1, Setup: func(m *clustertest.Member) {
+			store, replicas := jobtest.Storage(t, m)
+			s = &Service{Cluster: m.Cluster, Store: store, Replicas: replicas, Content: jobtest.Content(m, store, replicas), Scratch: m.Dir, Logger: m.Logger}
+			rpc.Handle(m.Wire, protocol.SubmitCall, func(ctx context.Context, _ peer.ID, _ *protocol.Submit) (*protocol.SubmitAnswer, error) {
+				interrupt()
+				return &protocol.SubmitAnswer{}, ctx.Err()
+			})
+		}})
+		s.Cancel = func(ctx context.Context, _ protocol.CID) error { return ctx.Err() }
+		job, err := s.Submit(ctx, jobtest.Spec(t, "f@1", "a\n"), nil)
+		if !errors.Is(err, context.Canceled) || !strings.Contains(err.Error(), "job "+job.String()+" was cancelled") {
+			t.Errorf("got the error %v", err)
+		}
+	})
+}
+
 func TestRefusalIsRecognizedWhateverItsText(t *testing.T) {
 	a := &protocol.SubmitAnswer{Answerer: protocol.Answerer{Error: "other words"}}
 	if err := noCapableNode(a); err != nil {
