@@ -22,6 +22,7 @@ import (
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
+	"golang.org/x/sync/errgroup"
 
 	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/protocol"
@@ -322,6 +323,27 @@ func (c *Cluster) Statuses(ctx context.Context) ([]node.Status, error) {
 	return all, nil
 }
 
+// Collect collects garbage on all nodes at once. All nodes must be running.
+func (c *Cluster) Collect(ctx context.Context, o node.CollectOptions) error {
+	var all errgroup.Group
+	start := func(collect func(context.Context, node.CollectOptions) (node.Collected, error)) {
+		all.Go(func() error {
+			_, err := collect(ctx, o)
+			return err
+		})
+	}
+	for _, n := range c.inProcess() {
+		start(n.Collect)
+	}
+	for _, m := range c.Members {
+		start(m.Client.Collect)
+	}
+	if err := all.Wait(); err != nil {
+		return fmt.Errorf("collecting garbage: %w", err)
+	}
+	return nil
+}
+
 // AwaitMesh waits until every node considers all others alive.
 func (c *Cluster) AwaitMesh(ctx context.Context) error {
 	nodes := c.inProcess()
@@ -415,7 +437,7 @@ func (c *Cluster) Restart(ctx context.Context, m *Member) error {
 }
 
 // Close kills all processes, including stopped ones, and waits for them. It then closes the
-// in-process nodes and removes the network.
+// in-process nodes and removes the network. A mesh on loopback may be closed twice.
 func (c *Cluster) Close() error {
 	for _, m := range c.Members {
 		_ = m.cmd.Process.Kill() // it may have exited already

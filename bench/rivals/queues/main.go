@@ -1,5 +1,6 @@
 // Command queues times the job queues that rival durable calls. It starts the queue's server on a Unix socket, with its
-// default settings, submits jobs one by one from several clients, and prints the seconds until all have been completed.
+// default settings, and submits jobs one by one from several clients. It prints two numbers: the seconds until all jobs
+// have been completed, and the seconds of the upkeep that the server would do for them within the next minutes.
 //
 //	queues river|asynq JOBS CLIENTS
 //
@@ -33,6 +34,7 @@ const (
 type queue struct {
 	submit    func(ctx context.Context, n int) error
 	completed func(ctx context.Context) (int, error) // according to the server
+	upkeep    func(ctx context.Context) error        // may be nil
 	stop      func()
 }
 
@@ -96,7 +98,17 @@ func run(name string, jobs, clients int) error {
 	if err != nil {
 		return err
 	}
-	fmt.Println(time.Since(began).Seconds())
+	calls := time.Since(began)
+
+	var upkeep time.Duration
+	if q.upkeep != nil {
+		began = time.Now()
+		if err := q.upkeep(ctx); err != nil {
+			return err
+		}
+		upkeep = time.Since(began)
+	}
+	fmt.Println(calls.Seconds(), upkeep.Seconds())
 	return nil
 }
 

@@ -73,6 +73,14 @@ func startRiver(ctx context.Context, dir string, clients int, sum *atomic.Int64)
 			err = pool.QueryRow(ctx, "select count(*) from river_job where state = 'completed'").Scan(&n)
 			return n, err
 		},
+		upkeep: func(ctx context.Context) error {
+			// By default, autovacuum visits a database every minute, and a checkpoint comes every five.
+			if _, err := pool.Exec(ctx, "vacuum analyze river_job"); err != nil {
+				return err
+			}
+			_, err := pool.Exec(ctx, "checkpoint")
+			return err
+		},
 		stop: func() {
 			_ = client.Stop(ctx)
 			pool.Close()

@@ -49,6 +49,17 @@ func TestFormerSuites(t *testing.T) {
 	}
 }
 
+func TestDurableCallsPayForTheirCollection(t *testing.T) {
+	s, _ := newSuite("race", "", 0, 1)
+	results := suitetest.JSON[[]suite.Trial](t, s, "--cases go-durable --scale 0.002 --alone")
+	part := func(name string) float64 { return results[0].Value(meshName, name) }
+	sum := part(callsPart) + part(archivePart) + part(collectPart)
+	if !(part(collectPart) > 0) || part(elapsed) != sum {
+		t.Errorf("the time is %g s, but its parts take %g s, of which the collection takes %g s",
+			part(elapsed), sum, part(collectPart))
+	}
+}
+
 func TestLinkLimitsTheSubmitter(t *testing.T) {
 	needs.Tools(t, "tc")
 	if err := cluster.CheckNamespaces(); err != nil {

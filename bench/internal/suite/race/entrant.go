@@ -42,6 +42,9 @@ type entrant struct {
 	run   func(l *lap) float64
 	on    meshKind
 	nodes int // 0 means --nodes
+	// ownMesh gives each lap a new mesh, which stops before the next entrant starts. The lap then pays
+	// for no earlier trial's data, and its background work slows no rival.
+	ownMesh bool
 	// setup is a script that runs first. If it fails, the entrant is reported as not installed.
 	setup string
 	// prepare runs once the mesh is up. Its time and costs do not count. It may be nil.

@@ -196,12 +196,16 @@ func (l *lap) run() {
 		l.Fatalf("the answer of %s is wrong: %w", e.name, err)
 	}
 	l.Must(os.RemoveAll(l.out))
+	if e.ownMesh {
+		l.Must(l.mesh.Close())
+	}
 }
 
 // nodeCount returns the size of the entrant's mesh, or that of meshnode's if it has none.
 func (l *lap) nodeCount() int { return cmp.Or(l.entrant.nodes, l.nodes) }
 
-// startMesh returns the entrant's mesh, which lasts for all trials of the race unless it is bare.
+// startMesh returns the entrant's mesh, which lasts for all trials of the race unless it is bare or
+// the lap's own.
 func (l *lap) startMesh() *cluster.Cluster {
 	cfg := cluster.Config{Nodes: l.nodeCount(), Slots: l.slots, Pinned: l.scaling, Sandbox: l.entrant.on == sandboxed}
 	switch {
@@ -220,6 +224,10 @@ func (l *lap) startMesh() *cluster.Cluster {
 	}
 	if l.taskMemory != "" {
 		cfg.Flags = []string{"--task-memory", l.taskMemory}
+	}
+	if l.entrant.ownMesh {
+		c, _ := l.Start(cfg)
+		return c
 	}
 	return l.Shared(l.entrant.name, cfg)
 }

@@ -38,6 +38,9 @@ Columns:
   Excess   seconds by which meshnode exceeds the time that this rival's target allows
   Held     the part of Time from the job's commit until its result is known
   Query    in the sql cases, the part of DuckDB's Time after its start-up
+  Calls    in go-durable, the part of Time until all calls have run
+  Archive  there, the part that is the nodes' CPU time in the next 7 s, while they archive jobs
+  Collect  there, the part for collecting garbage; for River, a vacuum and a checkpoint
   CPU      CPU seconds of the whole command, including its start-up, and of the nodes and tasks
   Final    seconds until the job is final; the next entrant starts only then
   Sent     bytes that the submitter's node sends until then, per byte of input
