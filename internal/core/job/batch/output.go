@@ -29,7 +29,7 @@ func (s *Service) FollowOutput(ctx context.Context, id protocol.CID, each func(a
 	if err := tracker.Find(ctx); err != nil {
 		return err
 	}
-	j, err := s.open(ctx, id)
+	j, err := s.openAs(ctx, tracker.State)
 	if err != nil {
 		return err
 	}

@@ -90,10 +90,15 @@ func (t *Tracker) follow(ctx context.Context, showsProgress bool) error {
 	if !mayKeepWaiting && !isSettled(s) {
 		return t.Refresh(ctx)
 	}
-	t.State, t.last = *s, *s
+	t.setLocal(*s)
+	return nil
+}
+
+// setLocal takes this node's own view as the state.
+func (t *Tracker) setLocal(s protocol.JobState) {
+	t.State, t.last = s, s
 	t.isCurrent, t.isLocal = true, true
 	t.unknownSince = time.Time{}
-	return nil
 }
 
 func (t *Tracker) markCutOff() {
@@ -108,8 +113,13 @@ func (t *Tracker) markCutOff() {
 	t.State.Silent, t.State.Preparing = nil, nil
 }
 
-// Find calls Refresh until it has found the job.
+// Find calls Refresh until it has found the job. It asks no other node about an open job that this one coordinates,
+// because a caller that waits for the job's end refreshes the state anyway.
 func (t *Tracker) Find(ctx context.Context) error {
+	if s := t.client.coordinated(ctx, t.job); s != nil && !s.State.Ended() {
+		t.setLocal(*s)
+		return nil
+	}
 	for {
 		if err := t.Refresh(ctx); err != nil || t.isCurrent {
 			return err
