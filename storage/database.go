@@ -207,6 +207,7 @@ func (s *Store) Sync() error {
 		return err
 	}
 	defer release()
+	s.syncCalls.Add(1)
 	if s.raw.unsynced == nil {
 		return nil
 	}

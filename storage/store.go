@@ -50,7 +50,8 @@ type Store struct {
 
 	diskSpace spaceCache
 	syncs     syncGroup
-	tidying   sync.Mutex // serializes tidyJoined
+	syncCalls atomic.Int64 // counts the calls of Sync, even in a volatile store, for the tests of a job's cost
+	tidying   sync.Mutex   // serializes tidyJoined
 
 	ballast      *ballast
 	repairedLogs []Mended // set by open

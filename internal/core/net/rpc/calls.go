@@ -88,6 +88,7 @@ func Ask[Q protocol.Question, A protocol.Answer](ctx context.Context, w *Wire, t
 		return checkAnswer(h.answer(ctx, to, q).(*A))
 	}
 
+	w.notifyObserver(to, c.Name, q)
 	frame, err := w.roundTrip(ctx, to, c.Name, c.EncodeQuestion(q))
 	if err != nil {
 		return nil, fmt.Errorf("calling node %s: %w", to, err)

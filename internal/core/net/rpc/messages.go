@@ -38,6 +38,7 @@ func (w *Wire) Send(to peer.ID, m protocol.Message) {
 		w.cfg.Expect(to)
 	}
 	frame := protocol.EncodeMessage(m)
+	w.notifyObserver(to, protocol.MessageName(frame[0]), m)
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	box := w.outboxes[to]

@@ -16,6 +16,7 @@ import (
 	"context"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/host"
@@ -119,6 +120,7 @@ type Wire struct {
 	stall          time.Duration   // stallTimeout
 	group          *lifetime.Group // stopped by Close; the parent of all streams, dials and handlers
 	sharing        *sharing
+	observer       atomic.Pointer[Observer]
 
 	mu       sync.Mutex
 	outboxes map[peer.ID]chan []byte
@@ -172,6 +174,19 @@ func (w *Wire) Sent() map[string]int64 { return w.sent.All() }
 
 // Received returns the number of messages and calls received and decoded, by kind.
 func (w *Wire) Received() map[string]int64 { return w.received.All() }
+
+// An Observer sees each message and each request that a node is about to send to a peer. The name is its key in
+// [Wire.Sent]. An Observer must not block, and must not keep or change the body.
+type Observer func(to peer.ID, name string, body any)
+
+// Observe sets the Wire's only Observer. Tests use it to record the traffic.
+func (w *Wire) Observe(f Observer) { w.observer.Store(&f) }
+
+func (w *Wire) notifyObserver(to peer.ID, name string, body any) {
+	if f := w.observer.Load(); f != nil {
+		(*f)(to, name, body)
+	}
+}
 
 // Open opens a stream to a node.
 func (w *Wire) Open(ctx context.Context, to peer.ID, id libp2p.ID) (network.Stream, error) {
