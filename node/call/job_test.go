@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"math"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -74,6 +75,31 @@ func TestKey(t *testing.T) {
 			if got := must(run(ctx, f, net.Node(2), item, key))(t); got != 2 {
 				t.Errorf("after the removal, the value is from run %d", got)
 			}
+		}
+	})
+}
+
+func TestFailedSubmitNamesJobThatMayRun(t *testing.T) {
+	double := versioned("scale@1", 2)
+	simulate(t, 3, []call.Definition{double}, func(t *testing.T, ctx context.Context, net *testnet.Net) {
+		must(run(ctx, double, net.Node(0), 1))(t) // the nodes then know each other's capabilities
+		net.Hang(1)
+		net.Hang(2)
+		brief, cancel := context.WithTimeout(ctx, 1500*time.Millisecond) // node 0 is asked by then, whatever its rank
+		defer cancel()
+		_, err := double.Submit(brief, net.Node(0), 21)
+		if !errors.Is(err, context.DeadlineExceeded) {
+			t.Fatalf("got %v, want a timeout", err)
+		}
+		named := regexp.MustCompile(`job (\w+) may still run`).FindStringSubmatch(err.Error())
+		if named == nil {
+			t.Fatalf("the error names no job: %v", err)
+		}
+
+		net.Resume(1)
+		net.Resume(2)
+		if got, err := double.Job(net.Node(0), named[1]).Wait(ctx); got != 42 || err != nil {
+			t.Errorf("the named job returns %d, %v", got, err)
 		}
 	})
 }

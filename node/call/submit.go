@@ -26,7 +26,7 @@ const maxInline = 16 << 10
 //
 // Submit takes the options Tries, Priority, Key, After, Timeout and Require. It fails with api.ErrInput, and with
 // api.ErrNoCapableNode if no member has the function. After any other error the job may exist; with a Key, it is safe to
-// submit it again.
+// submit it again. Without one, the error names the job if it may have started, for example when ctx ends during the commit.
 func (f *Func[In, Out]) Submit(ctx context.Context, n Host, item In, options ...Option) (*Job[Out], error) {
 	s, err := settingsOf(n, forSubmit, options)
 	if err != nil {
