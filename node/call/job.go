@@ -81,20 +81,25 @@ func (j *Job[Out]) Wait(ctx context.Context) (none Out, _ error) {
 		return none, cause.Reword(failed, fmt.Sprintf("%s failed on node %s: %s", st.Name, f.core.Mesh.NameOf(failed.Node), failed.Text))
 	}
 
-	var result bytes.Buffer
-	if st.State == protocol.StateFinal {
-		err = f.core.Jobs.WriteRoot(ctx, st.Root, &result)
-	} else {
-		_, err = f.core.Jobs.Result(ctx, f.id, &result) // it says why there is none
-	}
+	result, err := f.read(ctx, st)
 	if err != nil {
 		return none, err
 	}
-	out, err := value.Unmarshal[Out](value.Exact, bytes.TrimSuffix(result.Bytes(), []byte("\n")))
+	out, err := value.Unmarshal[Out](value.Exact, bytes.TrimSuffix(result, []byte("\n")))
 	if err != nil {
 		return none, fmt.Errorf("the result of %s is %w; wait for it with the version that made it", st.Name, err)
 	}
 	return out, nil
+}
+
+// read returns the encoded value of a job that has ended.
+func (f found) read(ctx context.Context, st api.JobStatus) ([]byte, error) {
+	if st.State == protocol.StateFinal {
+		return f.core.Jobs.AwaitValue(ctx, st)
+	}
+	var result bytes.Buffer
+	_, err := f.core.Jobs.Result(ctx, f.id, &result) // it says why there is none
+	return result.Bytes(), err
 }
 
 // Cancel ends the job without a value, and cancels the context of its function. It fails with api.ErrEnded if the job has

@@ -104,6 +104,40 @@ func TestFailedSubmitNamesJobThatMayRun(t *testing.T) {
 	})
 }
 
+// The waits begin one after another, so that the outage meets one at each step, such as the read of the value.
+func TestWaitOutlastsOutageAtAnyStep(t *testing.T) {
+	double := call.Define("double@1", func(_ context.Context, x int) (int, error) { return 2 * x, nil })
+	simulate(t, 5, []call.Definition{double}, func(t *testing.T, ctx context.Context, net *testnet.Net) {
+		var ids []string
+		for i := range 40 {
+			job := must(double.Submit(ctx, net.Node(1), i))(t)
+			must(job.Wait(ctx))(t)
+			ids = append(ids, job.ID)
+		}
+		for other := 1; other < 5; other++ {
+			net.SlowLink(0, other, testnet.Link{Latency: 50 * time.Millisecond})
+		}
+
+		var all sync.WaitGroup
+		for i, id := range ids {
+			all.Go(func() {
+				got, err := double.Job(net.Node(0), id).Wait(ctx)
+				if i >= len(ids)-8 && errors.Is(err, api.ErrUnknownJob) { // the node has had no time to learn that the ID is a job's
+					return
+				}
+				if got != 2*i || err != nil {
+					t.Errorf("call %d returns %d, %v", i, got, err)
+				}
+			})
+			time.Sleep(25 * time.Millisecond)
+		}
+		net.Partition([]int{0}, []int{1, 2, 3, 4})
+		time.Sleep(time.Minute)
+		net.Heal()
+		all.Wait()
+	})
+}
+
 func TestAfter(t *testing.T) {
 	now := call.Define("now@1", func(context.Context, int) (time.Time, error) { return time.Now(), nil })
 	simulate(t, 3, []call.Definition{now}, func(t *testing.T, ctx context.Context, net *testnet.Net) {

@@ -167,7 +167,12 @@ func (c *Client) Manifest(ctx context.Context, job protocol.CID, wait bool) (*pr
 	if err := t.Find(ctx); err != nil {
 		return nil, err
 	}
-	return c.manifest(ctx, t.State)
+	var m *protocol.Manifest
+	err := c.outlastOutage(ctx, job, t.State.Stewards, func() (err error) {
+		m, err = c.manifest(ctx, t.State)
+		return err
+	})
+	return m, err
 }
 
 // manifest returns a job's manifest from this node or another, preferably a coordinator.

@@ -1,14 +1,19 @@
 package client
 
 import (
+	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"os"
 	"path/filepath"
 	"time"
 
+	"github.com/libp2p/go-libp2p/core/peer"
+
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/base/lifetime"
 	"github.com/meshnode/meshnode/internal/core/data/replica"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage"
@@ -63,11 +68,37 @@ func (c *Client) Result(ctx context.Context, job protocol.CID, w io.Writer) (pro
 	if err != nil {
 		return false, err
 	}
-	return s.State == protocol.StateProvisional, c.WriteRoot(ctx, s.Root, w)
+	return s.State == protocol.StateProvisional, c.writeRoot(ctx, s.Root, w)
 }
 
-// WriteRoot is Result for a caller that has the job's root from its status.
-func (c *Client) WriteRoot(ctx context.Context, root protocol.CID, w io.Writer) error {
+// AwaitValue returns the small result of a final job whose status the caller has. It outlasts an outage.
+func (c *Client) AwaitValue(ctx context.Context, st api.JobStatus) ([]byte, error) {
+	var value bytes.Buffer
+	err := c.outlastOutage(ctx, st.Job, st.Stewards, func() error {
+		value.Reset()
+		return c.writeRoot(ctx, st.Root, &value)
+	})
+	return value.Bytes(), err
+}
+
+// outlastOutage repeats a read of a job's blocks while it finds no holder and the job's coordinators are out of reach.
+func (c *Client) outlastOutage(ctx context.Context, job protocol.CID, coordinators []peer.ID, read func() error) error {
+	for {
+		wasCutOff := c.isCutOff(ctx, job, coordinators) // the outage may end during the read
+		err := read()
+		if !errors.Is(err, api.ErrNotFound) {
+			return err
+		}
+		if !wasCutOff && !c.isCutOff(ctx, job, coordinators) {
+			return err
+		}
+		if !lifetime.Sleep(ctx, maxPoll) {
+			return ctx.Err()
+		}
+	}
+}
+
+func (c *Client) writeRoot(ctx context.Context, root protocol.CID, w io.Writer) error {
 	file, err := c.replicas.Open(ctx, root)
 	if err == nil {
 		_, err = file.WriteTo(w)
