@@ -10,9 +10,12 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/testkit/needs"
+	"github.com/meshnode/meshnode/protocol"
 )
 
 // The releases. A mesh of this build admits nodes of the last two.
@@ -113,13 +116,14 @@ func TestMeshIsUpdated(t *testing.T) {
 	for _, release := range []string{noPeople, latest} {
 		t.Run(release+"/writes", func(t *testing.T) { updateDuringWrites(t, release) })
 		t.Run(release+"/jobs", func(t *testing.T) { updateBetweenJobs(t, release) })
+		t.Run(release+"/stream", func(t *testing.T) { updateDuringJobs(t, release) })
 		t.Run(release+"/large files", func(t *testing.T) { updateWithLargeFiles(t, release) })
 	}
 	t.Run(noPeople+"/laptops", func(t *testing.T) { updateWithLaptops(t, noPeople) })
 }
 
 // TestMeshOfThreeReleases runs a script, a data job and a Python pool from each node, with the Python package
-// of that node's release.
+// of that node's release. Each node also cancels a script of each other node.
 func TestMeshOfThreeReleases(t *testing.T) {
 	needs.Time(t, "it builds earlier releases")
 	m := newMachine(t)
@@ -141,11 +145,40 @@ func TestMeshOfThreeReleases(t *testing.T) {
 			if got := worker.must("job", "result", job); got != "from "+p.name+"\n" {
 				t.Errorf("a script of node %s gives %q on node %s", p.name, got, worker.name)
 			}
+			if worker != p {
+				p.wantCancelledBy(worker)
+			}
 		}
 		if got := p.must("run", "--map", "exec:cat", "--in", input, "--split", "1MiB"); got != text {
 			t.Errorf("a data job of node %s gives %d bytes of %d", p.name, len(got), len(text))
 		}
 		p.wantPoolOn(sources[i], nodes...)
+	}
+}
+
+// wantCancelledBy submits a script that runs on p until another node cancels it.
+func (p *process) wantCancelledBy(other *process) {
+	p.t.Helper()
+	pidFile := filepath.Join(p.t.TempDir(), "pid")
+	job := strings.TrimSpace(p.must("submit", "--on", p.name, "--", "echo $$ > '"+pidFile+"'; exec sleep 600"))
+	var pid int
+	eventually(p.t, "the script runs on node "+p.name, func() bool {
+		text, _ := os.ReadFile(pidFile) // it may not exist yet
+		_, err := fmt.Sscanln(string(text), &pid)
+		return err == nil
+	})
+
+	other.must("job", "cancel", job)
+	eventually(p.t, "node "+p.name+" stops the script that node "+other.name+" has cancelled", func() bool {
+		script, err := os.FindProcess(pid)
+		return err != nil || script.Signal(syscall.Signal(0)) != nil
+	})
+	for _, asked := range []*process{p, other} {
+		var status api.JobStatus
+		asked.json(&status, "job", "status", job)
+		if status.State != protocol.StateCancelled {
+			p.t.Errorf("node %s reports the cancelled job of node %s as %s", asked.name, p.name, status.State)
+		}
 	}
 }
 
