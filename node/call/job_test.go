@@ -91,15 +91,20 @@ func TestFailedSubmitNamesJobThatMayRun(t *testing.T) {
 		if !errors.Is(err, context.DeadlineExceeded) {
 			t.Fatalf("got %v, want a timeout", err)
 		}
-		named := regexp.MustCompile(`job (\w+) may still run`).FindStringSubmatch(err.Error())
+		named := regexp.MustCompile(`job (\w+) (was cancelled|may still run|has started)`).FindStringSubmatch(err.Error())
 		if named == nil {
 			t.Fatalf("the error names no job: %v", err)
 		}
 
 		net.Resume(1)
 		net.Resume(2)
-		if got, err := double.Job(net.Node(0), named[1]).Wait(ctx); got != 42 || err != nil {
-			t.Errorf("the named job returns %d, %v", got, err)
+		got, err := double.Job(net.Node(0), named[1]).Wait(ctx)
+		isTruthful := got == 42 && err == nil
+		if named[2] == "was cancelled" {
+			isTruthful = errors.Is(err, call.ErrCanceled)
+		}
+		if !isTruthful {
+			t.Errorf("the job that %s returns %d, %v", named[2], got, err)
 		}
 	})
 }

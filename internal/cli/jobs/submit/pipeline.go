@@ -57,7 +57,7 @@ func (n socketNode) Submit(ctx context.Context, spec api.JobSpec, report api.Pro
 	id, err := n.Client.Submit(ctx, spec, report)
 	switch {
 	case err != nil && ctx.Err() != nil:
-		return "", cause.WithHint(err, "the job was probably not accepted; check with: meshnode job ls")
+		return "", cause.WithHint(err, "the node tries to cancel the job if it has started; check with: meshnode job ls")
 	case err != nil:
 		return "", advice.Submit(ctx, render.FetchNames(ctx, n).ReplaceInError(err))
 	}

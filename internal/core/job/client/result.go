@@ -31,7 +31,8 @@ type finalJob struct {
 
 // isSettled reports whether one coordinator's view shows a result that the others need not confirm.
 func isSettled(s *protocol.JobState) bool {
-	return s.State == protocol.StateFinal && s.Removal == nil && !s.Voidable && s.Unwell == 0
+	hasFailures := s.Voidable || s.Unwell > 0
+	return s.State == protocol.StateFinal && s.Removal == nil && !hasFailures
 }
 
 func (c *Client) rememberIfFinal(s protocol.JobState) bool {
