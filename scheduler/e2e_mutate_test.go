@@ -59,12 +59,12 @@ func TestCheckersCatchMergeMutationsWithRanks(t *testing.T) {
 		invariant string
 		firstSeed uint64
 	}{
-		{endsWithoutVerdicts, "I17", 35},
-		{neverReopen, "I18", 8},
+		{endsWithoutVerdicts, "I17", 113},
+		{neverReopen, "I18", 18},
 		{firstRanksKeepQuiet, "I18", 2231},
-		{latestRunWins, "I18", 9},
-		{rivalsGoOn, "I19", 75},
-		{allStationary, "I21", 15},
+		{latestRunWins, "I18", 41},
+		{rivalsGoOn, "I19", 204},
+		{allStationary, "I21", 38},
 	} {
 		t.Run(string(c.mutation), func(t *testing.T) {
 			for seed := c.firstSeed; seed < c.firstSeed+1000; seed++ {

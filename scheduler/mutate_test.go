@@ -86,10 +86,10 @@ func (n *simNode) mutateSend(m protocol.Message) bool {
 
 // shownBy holds seeds that expose mutations which few seeds do. They are tried first.
 var shownBy = map[mutation]uint64{
-	noDigests: 6, ignoreLoss: 13, neverResend: 88, arrivalOrder: 81, leaveWithAll: 169, hideFull: 55, neverRecall: 27, oneLook: 262, onItsWord: 68,
+	noDigests: 6, ignoreLoss: 14, neverResend: 88, arrivalOrder: 81, leaveWithAll: 169, hideFull: 55, neverRecall: 27, oneLook: 262, onItsWord: 68,
 	seatsForever: 2, startAtOnce: 8,
-	endsWithoutVerdicts: 22, holdersKeepQuiet: 64, secondRunsHide: 1487, neverReopen: 46, workersKeepQuiet: 310, failuresStay: 99,
-	portablesRankAlike: 523, copiesRankAlike: 24, rivalsGoOn: 153, latestRunWins: 123, sleepKeepsRank: 123, allStationary: 21,
+	endsWithoutVerdicts: 64, holdersKeepQuiet: 64, secondRunsHide: 632, neverReopen: 5, workersKeepQuiet: 310, failuresStay: 594,
+	portablesRankAlike: 29, copiesRankAlike: 72, rivalsGoOn: 38, latestRunWins: 123, sleepKeepsRank: 315, allStationary: 11,
 }
 
 // seedsFor returns the seeds to try for a mutation.

@@ -9,7 +9,6 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/api"
-	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/cli/args/input"
 	"github.com/meshnode/meshnode/internal/cli/args/resolve"
 	"github.com/meshnode/meshnode/internal/cli/jobs/pythonenv"
@@ -57,7 +56,7 @@ func (n socketNode) Submit(ctx context.Context, spec api.JobSpec, report api.Pro
 	id, err := n.Client.Submit(ctx, spec, report)
 	switch {
 	case err != nil && ctx.Err() != nil:
-		return "", cause.WithHint(err, "the node tries to cancel the job if it has started; check with: meshnode job ls")
+		return "", advice.Submit(ctx, err)
 	case err != nil:
 		return "", advice.Submit(ctx, render.FetchNames(ctx, n).ReplaceInError(err))
 	}

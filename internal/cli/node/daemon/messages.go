@@ -18,6 +18,7 @@ import (
 	"github.com/meshnode/meshnode/internal/cli/node/config"
 	"github.com/meshnode/meshnode/internal/cli/ui/advice"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
+	"github.com/meshnode/meshnode/internal/core/net/mesh/auth"
 	"github.com/meshnode/meshnode/internal/feature/doctor/checkup"
 	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/protocol"
@@ -157,6 +158,8 @@ func startHint(home config.Home, o *Options, err error) error {
 		return cause.WithHint(err, "choose a writable directory with --dir")
 	case errors.Is(err, node.ErrRegionFull):
 		return cause.WithHint(err, "choose another region, such as --region "+shellword.Quote(o.Config.Region+"2"))
+	case errors.Is(err, auth.ErrOlder):
+		return cause.WithHint(err, "update the node that created the token, and repeat this command")
 	case o.Config.Join != "" && errors.Is(err, protocol.ErrExpired):
 		return cause.WithHint(err, "compare the clocks of this machine and the one that created the token; "+
 			"if both are right, create a new token there (meshnode invite)")

@@ -20,7 +20,8 @@ import (
 func Submit(ctx context.Context, err error) error {
 	switch {
 	case ctx.Err() != nil:
-		return cause.WithHint(err, "the job was not accepted yet; run the command again")
+		return cause.WithHint(err, "the job was not confirmed, and the node tries to cancel it; some tasks may have run, "+
+			"so check before you run it again: meshnode job ls")
 	case errors.Is(err, api.ErrNoCapableNode):
 		return cause.WithHint(err, NoCapableNode(protocol.LacksOf(err), err.Error()))
 	}

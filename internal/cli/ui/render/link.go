@@ -50,6 +50,8 @@ func Link(p api.Peer, all []api.Peer) string {
 			names = append(names, name)
 		}
 		return "via " + strings.Join(names, ", ")
+	case UnusualLink(p) && p.State == api.Older:
+		return "none (" + linkCauses["rejected"] + ")"
 	case UnusualLink(p):
 		return "none (" + cmp.Or(linkCauses[p.Link.Cause], "dial failed") + ")"
 	}

@@ -19,7 +19,7 @@ const (
 	// protocol allows for any message.
 	maxOutbox = 1024
 	// heartbeatRoom is further room that only heartbeats may take, so that a flood of other messages does not make this
-	// node look silent. They do not pass those messages, because a heartbeat omits the tasks of an earlier Done.
+	// node look silent. They do not overtake those messages, because a heartbeat omits the tasks of an earlier Done.
 	heartbeatRoom = 64
 	// outboxIdle is how long a stream without messages is kept.
 	outboxIdle = time.Minute
