@@ -116,12 +116,14 @@ func TestEveryReleaseOfGoSendsTheSameBytes(t *testing.T) {
 		P *map[any]int
 	}
 	type embedding struct {
+		//lint:ignore SA5008 only Go 1.27 knows this option
 		M map[string]int `json:",embed"`
 	}
 	type formatted struct {
 		B []byte `json:",format:hex"`
 	}
 	type quoted struct {
+		//lint:ignore SA5008 the releases of Go read this malformed tag differently
 		N int `json:"n'"`
 	}
 	type usual struct {
