@@ -9,7 +9,7 @@ import (
 // The directories that hold the HTTP servers and the command line, now or in the release.
 var (
 	serverDirs = []string{"internal/server", "internal/compat/ipfs/gateway", "internal/compat/webdav", "internal/local", "internal/page"}
-	cliDirs    = []string{"cmd/meshnode", "internal/cli", "internal/frontend/pipeline"}
+	cliDirs    = []string{"cmd/meshnode", "internal/cli", "internal/frontend"}
 )
 
 // httpFacts lists the routes with their query parameters, and the error codes with their statuses
