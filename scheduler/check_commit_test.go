@@ -53,7 +53,10 @@ func (j *journal) drops(n *simNode) {
 		j.object("R4: node %s drops the inputs of a running job", n.id)
 		return
 	}
-	isHolder := end.Copies >= s.m.Copies && n.disk.blocks[end.Root] && n.disk.vouches(s, end.Root) && s.inline
+	containsRoot := func(r protocol.SignedReceipt) bool { // a node restores a lost block from such a receipt
+		return r.Block != nil && opened[protocol.Receipt](s, r.Body).Result == end.Root
+	}
+	isHolder := end.Copies >= s.m.Copies && slices.ContainsFunc(n.disk.receipts, containsRoot)
 	if end.Kind != protocol.Final || isHolder {
 		return
 	}
