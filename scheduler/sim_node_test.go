@@ -330,15 +330,20 @@ func opened[T any](s *sim, body []byte) *T {
 	return open
 }
 
-func (n *simNode) state(f protocol.Fact) {
+// state signs the facts of one decision together, as a node does. Each would otherwise cause a tick that repeats the rest.
+func (n *simNode) state(facts ...protocol.Fact) {
 	if n.plan == nil {
 		return
 	}
-	f.Job, f.By, f.At = n.s.job, n.id, n.now()
-	if n.s.lab != nil {
-		n.s.lab.stated(n, &f)
+	var signed []protocol.Signed
+	for _, f := range facts {
+		f.Job, f.By, f.At = n.s.job, n.id, n.now()
+		if n.s.lab != nil {
+			n.s.lab.stated(n, &f)
+		}
+		signed = append(signed, protocol.Signed{Body: protocol.Encode(f)})
 	}
-	n.tell(nil, []protocol.Signed{{Body: protocol.Encode(f)}})
+	n.tell(nil, signed)
 }
 
 // tell adds receipts and facts to this node's ledger and sends them to the other coordinators.

@@ -105,10 +105,11 @@ func (n *simNode) perform(effects []Effect) {
 		case Shed:
 			n.shed(e)
 		case Unknown:
-			for _, f := range n.plan.LostFacts(e) {
+			lost := n.plan.LostFacts(e)
+			for _, f := range lost {
 				n.s.seen.failed(n, f.Run.Task, f.Run)
-				n.state(f)
 			}
+			n.state(lost...)
 		case Noted:
 			if n.s.verbose {
 				fmt.Printf("%s %x %s %s by %x: %s\n", n.s.now.Sub(n.s.start), n.id[2:], e.What, e.Task, e.Peer, e.Why)
