@@ -60,6 +60,7 @@ type server struct {
 	tasks    chan *Task
 	free     chan []byte          // input buffers for reuse
 	running  atomic.Pointer[Task] // nil between tasks
+	exiting  sync.Once
 }
 
 func serve(handlers map[string]Handler) int {
@@ -175,10 +176,13 @@ func (s *server) run(t *Task) Result {
 	return result
 }
 
-// shutdown kills the task's processes, removes its directory and exits.
+// shutdown kills the task's processes, removes its directory and exits. Further callers wait for that exit. A
+// handler may keep its lock after Shutdown, so two callers that visit the handlers in different orders would deadlock.
 func (s *server) shutdown() {
-	for _, h := range s.handlers {
-		h.Shutdown()
-	}
-	os.Exit(0)
+	s.exiting.Do(func() {
+		for _, h := range s.handlers {
+			h.Shutdown()
+		}
+		os.Exit(0)
+	})
 }
