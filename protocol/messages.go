@@ -191,6 +191,9 @@ type Ping struct {
 	// receiver's list that the sender has. Earlier releases send neither.
 	Listed uint64 `cbor:"7,keyasint,omitempty"`
 	Knows  uint64 `cbor:"8,keyasint,omitempty"`
+	// Vouches means that the sender has jobs waiting on its disk. The heartbeat then counts for every job on which no
+	// node works, whether Jobs lists it or not.
+	Vouches bool `cbor:"9,keyasint,omitempty"`
 	// Preparing lists some of the sender's preparations for the receiver's jobs.
 	Preparing []Preparation `cbor:"100,keyasint,omitempty"`
 }

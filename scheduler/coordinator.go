@@ -70,6 +70,7 @@ type Steward struct {
 	waiting       wait      // why the last tick found no task that can run
 	waits         bool      // see noteRest
 	restsUntil    time.Time // see RestsUntil
+	postponed     bool      // see SetPostponed
 	dormant       bool      // see noteDormancy
 	wakesUntil    time.Time // see wakeWait
 	settled       time.Time // when the result was last replicated
@@ -174,6 +175,7 @@ func (s *Steward) FollowFellow(heard *time.Time, from peer.ID) { s.role.heard[fr
 // not listed become free again, after a grace period for the award to arrive, or at once if the
 // worker has restarted.
 func (s *Steward) Pinged(now time.Time, from peer.ID, boot uint64, held []protocol.Key, running int) []Effect {
+	s.noteIdle(now)
 	out := s.claims.heartbeat(now, from, boot, held, running)
 	s.shell.noteHeartbeat()
 	return out
@@ -181,6 +183,7 @@ func (s *Steward) Pinged(now time.Time, from peer.ID, boot uint64, held []protoc
 
 // Stolen notes that a node has taken tasks from another's queue.
 func (s *Steward) Stolen(now time.Time, by peer.ID, m *protocol.Stolen) {
+	s.noteIdle(now)
 	if moved := s.claims.stolen(now, by, m); moved {
 		s.router.noteMove()
 	}

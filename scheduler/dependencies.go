@@ -43,6 +43,11 @@ func (d *Dependencies) Pending() []protocol.CID {
 	return jobs
 }
 
+// IsObserved reports whether every pending job has been passed to Observe.
+func (d *Dependencies) IsObserved() bool {
+	return !slices.ContainsFunc(d.pending, func(job protocol.CID) bool { return d.waiting[job] == "" })
+}
+
 // current returns the job that has replaced a dependency, or else the dependency itself.
 func (d *Dependencies) current(job protocol.CID) protocol.CID { return cmp.Or(d.updated[job].Job, job) }
 

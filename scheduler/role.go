@@ -26,6 +26,9 @@ type role struct {
 	since        time.Time  // when this node became active, plus the timeout of a takeover
 	steppedDown  time.Time  // when it last became passive
 	takeovers    *Takeovers // may be nil
+
+	vouched func(peer.ID) time.Time // see Steward.SetVouched; may be nil
+	idle    time.Time               // when the job was last known to have no claims
 }
 
 func newRole(self peer.ID) role { return role{node: self, heard: map[peer.ID]*time.Time{}} }
@@ -61,7 +64,7 @@ func (r *role) hasTurn(now time.Time) bool {
 	}
 	wait := protocol.RankWait
 	if !r.acting {
-		wait = r.takeovers.rankWait()
+		wait = r.takeovers.RankWait()
 	}
 	for _, id := range r.coordinators[:rank] {
 		if r.silence(now, id) < wait {
@@ -76,7 +79,11 @@ func (r *role) silence(now time.Time, id peer.ID) time.Duration {
 	if !slices.Contains(r.coordinators, id) || !slices.Contains(r.coordinators, r.node) {
 		return 0
 	}
-	return min(now.Sub(r.lastHeard(id)), now.Sub(r.ranked))
+	silence := min(now.Sub(r.lastHeard(id)), now.Sub(r.ranked))
+	if r.vouched == nil {
+		return silence
+	}
+	return min(silence, max(now.Sub(r.vouched(id)), now.Sub(r.idle)))
 }
 
 // heardSince reports whether another coordinator has sent a heartbeat since the given time.

@@ -42,7 +42,11 @@ func (s *Steward) noteDormancy(now time.Time) {
 
 // awaitStart is run for a job that rests until a start time.
 func (b *batch) awaitStart(start time.Time) ([]Effect, wait) {
-	return b.placer.giveUp(), wait{"it waits until " + start.UTC().Format(time.RFC3339), protocol.CauseStartTime}
+	return b.placer.giveUp(), waitUntil(start)
+}
+
+func waitUntil(start time.Time) wait {
+	return wait{"it waits until " + start.UTC().Format(time.RFC3339), protocol.CauseStartTime}
 }
 
 // delayedBatch is the controller of scripts that have one start time.

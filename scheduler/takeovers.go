@@ -51,8 +51,8 @@ func (t *Takeovers) Pause() time.Duration {
 	return min(t.lag, maxPause)
 }
 
-// rankWait returns how long a higher-ranked coordinator must be silent before this node takes over.
-func (t *Takeovers) rankWait() time.Duration {
+// RankWait returns how long a higher-ranked coordinator must be silent before this node takes over.
+func (t *Takeovers) RankWait() time.Duration {
 	if t == nil {
 		return protocol.RankWait
 	}

@@ -12,6 +12,7 @@ import (
 // speak for absent ones, whether the job has ended, what its dependencies allow, and then what its controller wants to run.
 func (s *Steward) Tick(now time.Time) []Effect {
 	defer s.noteRest(now)
+	s.noteIdle(now)
 	s.noteDormancy(now)
 	out := append(s.followHandover(now), s.updateRole(now)...)
 	s.awaitRestarts(now)
@@ -107,6 +108,8 @@ func (s *Steward) proceed(now time.Time) (out []Effect) {
 		out = []Effect{s.plan.drawSample()}
 	case len(s.plan.After.pending) > 0:
 		out, s.waiting = s.plan.After.decide(s.plan.Job)
+	case s.postponed && s.claims.empty():
+		out, s.waiting = s.placer.giveUp(), postponedWait
 	default:
 		out, s.waiting = s.controller.run(now)
 	}

@@ -17,12 +17,24 @@ type Pair struct {
 
 // PutMetas is like PutMeta for many pairs, at little more than the cost of one. It stores all of
 // them or none.
-func (s *Store) PutMetas(pairs []Pair) error {
+func (s *Store) PutMetas(pairs []Pair) error { return s.UpdateMetas(nil, pairs) }
+
+// UpdateMetas deletes some keys and then stores some pairs. It makes all of these changes or none. Deletions alone
+// succeed even if the disk is full.
+func (s *Store) UpdateMetas(deleted []string, pairs []Pair) error {
 	what := fmt.Sprintf("storing %d values", len(pairs))
 	if len(pairs) == 1 {
 		what = fmt.Sprintf("storing %.100q", pairs[0].Key)
 	}
 	return s.update(what, func(batch writeBatch) error {
+		for _, key := range deleted {
+			if err := batch.Delete(spaceKey(userSpace, key), nil); err != nil {
+				return err
+			}
+		}
+		if len(deleted) > 0 && len(pairs) == 0 {
+			return nil
+		}
 		for _, p := range pairs {
 			if len(p.Key) > maxKey || len(p.Value) > maxValue {
 				return fmt.Errorf("a key of %d bytes and a value of %d, at most %d and %d", len(p.Key), len(p.Value), maxKey, maxValue)

@@ -20,10 +20,11 @@ import (
 //   - Format 4 gives a path a version vector and possibly several records, which earlier releases
 //     would drop.
 //   - Format 5 may keep the leaves of a file joined, where earlier releases would not find them.
+//   - Format 6 has a catalog of its jobs, which earlier releases would leave outdated.
 
 const (
 	formatKey = "format"
-	format    = 5
+	format    = 6
 	// witnessKey is where format 1 releases save their counts on a clean shutdown. They delete or
 	// overwrite it when they open the store. If it still matches the copy in formatKey, no such
 	// release has run since and added content that has no root.

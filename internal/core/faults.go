@@ -49,6 +49,9 @@ type Faults struct {
 	// AwaitWake is called before each step of the node's job engine. It blocks while the machine is to seem
 	// suspended, but only until ctx is done.
 	AwaitWake func(ctx context.Context)
+	// Window is how many jobs of one queue the node keeps in memory, and MaxOpenJobs how many it accepts. Zero selects
+	// the defaults.
+	Window, MaxOpenJobs int
 	// Lite leaves out all features, as package lite does. The node can still serve the command line.
 	Lite bool
 }

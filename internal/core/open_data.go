@@ -135,10 +135,22 @@ func (n *Node) openRepair() error {
 	return nil
 }
 
+// localShortage returns this node's count of under-replicated content, or nil if it is zero.
+func (n *Node) localShortage() *protocol.Short {
+	short := n.Engine.Shortage()
+	if data := n.Repair.LocalShortage(); data != nil {
+		short = scheduler.AddShortage(short, *data)
+	}
+	if short == (protocol.Short{}) {
+		return nil
+	}
+	return &short
+}
+
 // openMaintenance creates the services that take the node out of service, permanently or for a while.
 func (n *Node) openMaintenance() error {
 	c := n.Config
-	server := replica.NewServer(n.Replicas, n.Engine, n.Repair.LocalShortage, n.Collector.Evict)
+	server := replica.NewServer(n.Replicas, n.Engine, n.localShortage, n.Collector.Evict)
 	n.Drainer = repair.NewDrainer(repair.DrainConfig{
 		Loop: n.Repair, Worker: n.Engine, Submitter: n.Submit.EarlyJobs, Leave: n.stop, Registers: n.Registers,
 		Checkpoints: n.Checkpoints, HandKeys: n.jobKeys.HandOver, Processes: n.Calls.Processes,

@@ -27,6 +27,7 @@ import (
 	"github.com/meshnode/meshnode/internal/core/task/secret"
 	"github.com/meshnode/meshnode/internal/core/task/usage"
 	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/scheduler"
 )
 
 // LookUpJob is client.Client.Lookup. The services that the engine needs ask about jobs through it, because that client
@@ -101,8 +102,8 @@ func (n *Node) openEngine() (err error) {
 	n.Engine, err = engine.New(engine.Config{
 		Cluster: n.Cluster, Store: n.Store, Ledgers: n.Ledgers, Replicas: n.Replicas, Runner: n.Runner, Memos: n.Entries,
 		Repair: n.Repair, Meter: n.Meter.Meter, Keys: n.jobKeys, Group: n.Group, Logger: c.Logger, DiskFull: n.Collector.DiskFull,
-		AwaitWake: c.Faults.AwaitWake,
-		Ended:     func(job protocol.CID) { n.Jobs.NoteEnded(job) },
+		AwaitWake: c.Faults.AwaitWake, Grace: c.scale(scheduler.RepairGrace), Window: c.Faults.Window, MaxOpen: c.Faults.MaxOpenJobs,
+		Ended: func(job protocol.CID) { n.Jobs.NoteEnded(job) },
 	})
 	if err != nil {
 		return err

@@ -47,6 +47,9 @@ type Worker interface {
 	Backlog(ctx context.Context) (tasks, messages int, err error)
 	// SendLedger sends a job's whole ledger to its coordinators until they acknowledge it.
 	SendLedger(ctx context.Context, job protocol.CID) error
+	// HandOverJobs gives other nodes the jobs that wait on disk, and those that are not Jobs.Bulky. Without forGood, one
+	// other copy is enough. It returns how many have none, and why.
+	HandOverJobs(ctx context.Context, forGood bool, progress func(done, total int)) (stranded int, why error)
 }
 
 // Entries is the replicated store of names, keys and pins.
@@ -282,6 +285,10 @@ func (d *drain) run(ctx context.Context) error {
 	if err := d.sendLedgers(ctx); err != nil {
 		return err
 	}
+	stranded, whyStranded := d.Worker.HandOverJobs(ctx, !d.options.Last, func(int, int) { d.report(d.status) })
+	if stranded == 0 && whyStranded != nil {
+		return fmt.Errorf("draining the node: %w", whyStranded)
+	}
 	if err := d.handEntries(ctx); err != nil {
 		return err
 	}
@@ -292,6 +299,11 @@ func (d *drain) run(ctx context.Context) error {
 	if err := d.moveData(ctx); err != nil {
 		return err
 	}
+	if stranded > 0 && d.status.Short == 0 {
+		d.status.Why = whyStranded.Error()
+	}
+	d.status.Roots += stranded
+	d.status.Short += stranded
 	d.enter(api.DrainDone)
 	return nil
 }
@@ -353,7 +365,7 @@ func (d *drain) awaitAcks(ctx context.Context, limit int) error {
 
 // jobs returns the jobs whose data may have to be copied.
 func (d *drain) jobs() ([]protocol.CID, error) {
-	ids, err := d.Loop.cfg.Jobs.IDs()
+	ids, err := d.Loop.cfg.Jobs.Bulky()
 	if d.options.Last {
 		d.Loop.read(func(_ time.Time, m *scheduler.Repair) {
 			ids = slices.DeleteFunc(ids, func(id protocol.CID) bool { return m.Safe(string(id)) })

@@ -167,6 +167,8 @@ func (r *region) wantCopies(when string, root protocol.CID, want int) {
 	}
 }
 
+func (r *region) Bulky() ([]protocol.CID, error) { return r.IDs() }
+
 func (r *region) IDs() ([]protocol.CID, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -230,6 +232,8 @@ type worker struct{ r *region }
 func (worker) Drain(context.Context, bool) error         { return nil }
 func (worker) Undrain(context.Context) error             { return nil }
 func (worker) Backlog(context.Context) (int, int, error) { return 0, 0, nil }
+
+func (worker) HandOverJobs(context.Context, bool, func(int, int)) (int, error) { return 0, nil }
 
 func (w worker) SendLedger(_ context.Context, id protocol.CID) error {
 	w.r.sent = append(w.r.sent, id)

@@ -53,6 +53,8 @@ const (
 type Jobs interface {
 	// IDs returns the jobs that this node has any record of.
 	IDs() ([]protocol.CID, error)
+	// Bulky leaves out of those the jobs whose ledgers contain all of their data. Worker.HandOverJobs moves them.
+	Bulky() ([]protocol.CID, error)
 	// Items returns the data that a job needs, whether or not this node holds it, and the roots that
 	// the job no longer needs.
 	Items(ctx context.Context, job protocol.CID) (needed []scheduler.Item, obsolete []protocol.CID, err error)

@@ -52,6 +52,9 @@ type Coordinators interface {
 	Dependencies(ctx context.Context) []protocol.CID
 	ObserveDependency(ctx context.Context, job protocol.CID, st *protocol.JobState)
 	Scripts(ctx context.Context) map[protocol.CID]*protocol.Manifest
+	// A job stays among Scripts until both of these have been called for it, if it needs them.
+	KeptAncestors(ctx context.Context, jobs []protocol.CID, asOf time.Time)
+	RenewedInputs(ctx context.Context, jobs []protocol.CID)
 }
 
 // Checkpoints finds the checkpoints of scripts; see checkpoint.Service.
@@ -86,9 +89,9 @@ func (s *Service) Run(ctx context.Context) {
 	defer wg.Wait()
 	wg.Go(func() { s.pollDependencies(ctx) })
 	wg.Go(func() { s.keepInherited(ctx) })
-	var leased map[protocol.CID]time.Time
-	for lifetime.Sleep(ctx, renewEvery) {
-		leased = s.renewInputs(ctx, leased)
+	var leases map[protocol.CID]renewal
+	for lifetime.Sleep(ctx, dependencyPoll) {
+		leases = s.renewInputs(ctx, leases)
 	}
 }
 

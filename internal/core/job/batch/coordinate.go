@@ -16,7 +16,7 @@ const (
 	// round that took t, the pause is about dependencyRest*t, which bounds the cost of long chains.
 	dependencyPoll = time.Second
 	dependencyRest = 4
-	// renewEvery is how often the leases of inputs are checked. It is well below the interval of
+	// renewEvery is how often the renewal of a lease is tried. It is well below the interval of
 	// garbage collection, so they are renewed in time even if the whole mesh was off when they ended.
 	renewEvery = time.Minute
 )
@@ -39,19 +39,34 @@ func (s *Service) pollDependencies(ctx context.Context) {
 	}
 }
 
+// renewal is the state of the lease on one job's inputs.
+type renewal struct {
+	until   time.Time
+	retryAt time.Time // after a failure
+}
+
 // renewInputs extends the leases on the inputs of the scripts that this node coordinates; see
-// protocol.Manifest.InputsUntil. It takes and returns the ends of the leases that it has taken.
-func (s *Service) renewInputs(ctx context.Context, before map[protocol.CID]time.Time) map[protocol.CID]time.Time {
-	leased := map[protocol.CID]time.Time{}
+// protocol.Manifest.InputsUntil. It takes and returns the state of their leases.
+func (s *Service) renewInputs(ctx context.Context, before map[protocol.CID]renewal) map[protocol.CID]renewal {
+	leases := map[protocol.CID]renewal{}
+	var current []protocol.CID
 	for job, m := range s.Coordinators.Scripts(ctx) {
-		until := m.InputsUntil(s.Cluster.Clock.Now())
-		if until.After(before[job]) && until.After(m.InputsUntil(m.Created)) {
+		lease, until := before[job], m.InputsUntil(s.Cluster.Clock.Now())
+		if !until.After(m.InputsUntil(m.Created)) {
+			continue
+		}
+		if until.After(lease.until) && !time.Now().Before(lease.retryAt) {
+			lease = renewal{until: until}
 			if _, err := s.Replicas.JobInputs.Place(ctx, job, m, string(m.Closure()[0]), until); err != nil {
 				s.Logger.Info("failed to renew the lease on a job's inputs; retrying later", "job", job, "error", err)
-				continue
+				lease = renewal{retryAt: time.Now().Add(renewEvery)}
 			}
 		}
-		leased[job] = until
+		leases[job] = lease
+		if !until.After(lease.until) {
+			current = append(current, job)
+		}
 	}
-	return leased
+	s.Coordinators.RenewedInputs(ctx, current)
+	return leases
 }

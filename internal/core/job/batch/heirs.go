@@ -3,7 +3,6 @@ package batch
 import (
 	"context"
 	"errors"
-	"slices"
 	"time"
 
 	"github.com/meshnode/meshnode/internal/base/backoff"
@@ -49,13 +48,32 @@ func (s *Service) keepInherited(ctx context.Context) {
 		fanout.Each(parallelQueries, due, func(_ int, h *heir) { h.check(ctx, finder) })
 		rest = max(dependencyPoll, lifetime.RestFor(dependencyRest, time.Since(began)))
 
-		outdated := slices.DeleteFunc(due, func(h *heir) bool { return !h.outdated })
-		fanout.Each(parallelQueries, outdated, func(_ int, h *heir) {
-			if err := s.keepAncestors(ctx, h, finder); err != nil && ctx.Err() == nil {
+		fanout.Each(parallelQueries, due, func(_ int, h *heir) {
+			if !h.outdated {
+				return
+			}
+			err := s.keepAncestors(ctx, h, finder)
+			if h.outdated = err != nil; h.outdated && ctx.Err() == nil {
 				s.Logger.Debug("failed to keep the files of a job's dependencies; retrying later", "job", h.id, "error", err)
 			}
 		})
+		s.Coordinators.KeptAncestors(ctx, upToDate(heirs, due), began)
 	}
+}
+
+// upToDate returns the heirs that keep the ends of all their ancestors, given those that have just been checked.
+func upToDate(heirs map[protocol.CID]*heir, checked []*heir) (jobs []protocol.CID) {
+	for id, h := range heirs {
+		if h.complete {
+			jobs = append(jobs, id)
+		}
+	}
+	for _, h := range checked {
+		if !h.outdated {
+			jobs = append(jobs, h.id)
+		}
+	}
+	return jobs
 }
 
 // currentHeirs returns the heirs that this node coordinates now, and reuses those of the last round.

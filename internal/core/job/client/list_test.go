@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/core/job/catalog"
 	"github.com/meshnode/meshnode/internal/core/job/jobquery"
 	"github.com/meshnode/meshnode/internal/core/job/jobtest"
-	"github.com/meshnode/meshnode/internal/core/job/ledger"
 	"github.com/meshnode/meshnode/internal/core/net/cluster/clustertest"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -36,13 +36,13 @@ func (l fakeLocal) State(_ context.Context, job protocol.CID) *protocol.JobState
 }
 
 func (l fakeLocal) List(_ context.Context, q *protocol.JobList) (page []protocol.JobState, more int) {
-	var all []*protocol.JobBrief
+	var all []protocol.JobBrief
 	index := map[protocol.CID]int{}
 	for i := range l {
-		all = append(all, new(l[i].Brief()))
+		all = append(all, l[i].Brief())
 		index[l[i].Job] = i
 	}
-	selected, more := ledger.PageOf(all, q)
+	selected, more := catalog.PageOf(all, q)
 	for _, b := range selected {
 		page = append(page, l[index[b.Job]])
 	}

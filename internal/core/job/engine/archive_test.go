@@ -38,7 +38,7 @@ func (n *testNode) endJobs(t *testing.T, like protocol.CID, count int) {
 func (n *testNode) evict(t *testing.T, job protocol.CID) {
 	t.Helper()
 	n.endJobs(t, job, maxEndedJobs)
-	if _, archived := n.archive.Lookup(job); !archived || n.manifest(job) != nil {
+	if archived := n.catalog.Summary(job) != nil; !archived || n.manifest(job) != nil {
 		t.Fatalf("the job was not evicted: archived=%v", archived)
 	}
 }
@@ -182,9 +182,9 @@ func TestMissingSummaryIsRebuilt(t *testing.T) {
 		job := n.finalJob(t)
 		n = n.restart(t)
 		want := n.Summary(t.Context(), job)
-		must(t, n.archive.Remove(job))
+		must(t, n.catalog.Retract(job, want.KeepUntil))
 		n = n.restart(t).restart(t)
-		if got := n.archive.Summary(job); got == nil || !reflect.DeepEqual(got, want) {
+		if got := n.catalog.Summary(job); got == nil || !reflect.DeepEqual(got, want) {
 			t.Errorf("got  %+v\nwant %+v", got, want)
 		}
 	})
@@ -195,24 +195,24 @@ func TestLateRecordInvalidatesSummary(t *testing.T) {
 		job := n.hangingJob(t)
 		must(t, n.jobs.Cancel(t.Context(), job))
 		n.evict(t, job)
-		history := n.archive.History(job)
+		history := n.catalog.History(job)
 		p := n.addPeer(protocol.RoleWork)
 		late := p.done(t, job, protocol.Key{})
 		p.send(t, late)
 		await(t, "the receipt", func() bool { return n.State(t.Context(), job).Executions == 1 })
-		if s := n.archive.Summary(job); s != nil {
+		if s := n.catalog.Summary(job); s != nil {
 			t.Errorf("the archive still has the summary %+v", s)
 		}
 		n.evict(t, job)
-		if s := n.archive.Summary(job); s.State.Executions != 1 || s.End != protocol.Cancelled {
+		if s := n.catalog.Summary(job); s.State.Executions != 1 || s.End != protocol.Cancelled {
 			t.Errorf("the new summary is %+v", s)
 		}
-		if got := n.archive.History(job); len(history) == 0 || len(got) < len(history) || !reflect.DeepEqual(got[:len(history)], history) {
+		if got := n.catalog.History(job); len(history) == 0 || len(got) < len(history) || !reflect.DeepEqual(got[:len(history)], history) {
 			t.Errorf("the history changed from %+v to %+v", history, got)
 		}
 
 		p.send(t, late)
-		if n.loaded(t); n.manifest(job) == nil || n.archive.Summary(job) == nil {
+		if n.loaded(t); n.manifest(job) == nil || n.catalog.Summary(job) == nil {
 			t.Error("a duplicate record was ignored or invalidated the summary")
 		}
 	})
@@ -237,7 +237,7 @@ func TestExpiredJobIsForgotten(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			withNode(t, func(t *testing.T, n *testNode) {
 				ctx, job := t.Context(), n.finalJob(t)
-				old, err := n.Ledgers.Load(ctx, job)
+				old, err := n.Ledgers.Load(ctx, nil, job)
 				if err != nil || len(old.Receipts) == 0 || len(old.Facts) == 0 {
 					t.Fatalf("the ledger has %d receipts and %d facts, %v", len(old.Receipts), len(old.Facts), err)
 				}

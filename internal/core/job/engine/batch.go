@@ -16,6 +16,7 @@ func (e *Engine) Dependencies(ctx context.Context) (jobs []protocol.CID) {
 				jobs = append(jobs, j.plan.After.Pending()...)
 			}
 		}
+		jobs = append(jobs, e.loop.parking.Awaited()...)
 	})
 	return slices.Compact(slices.Sorted(slices.Values(jobs)))
 }
@@ -23,13 +24,20 @@ func (e *Engine) Dependencies(ctx context.Context) (jobs []protocol.CID) {
 // ObserveDependency passes the state of a job to the jobs that wait for it. The state is nil if no
 // live node knows the job.
 func (e *Engine) ObserveDependency(ctx context.Context, job protocol.CID, st *protocol.JobState) {
+	hasEnded := st != nil && st.State.Ended()
 	e.loop.Do(ctx, func(now time.Time) {
+		if hasEnded {
+			e.loop.parking.Ended(job)
+		}
 		for j := range e.loop.open.all() {
-			if !j.coordinator.Acting() { // it would keep an outcome that may become void, and not record it
+			// A passive coordinator would keep an outcome that may become void, and not record it.
+			if !j.coordinator.Acting() || len(j.plan.Manifest.After) == 0 {
 				continue
 			}
+			isPending := slices.Contains(j.plan.After.Pending(), job)
 			j.plan.After.Observe(job, st)
-			if st != nil && st.State.Ended() && slices.Contains(j.plan.Manifest.After, job) {
+			if isPending && hasEnded {
+				j.chores.since = now
 				e.loop.tickJob(now, j)
 			}
 		}

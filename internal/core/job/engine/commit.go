@@ -12,6 +12,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/base/quantity"
 	"github.com/meshnode/meshnode/internal/core/data/replica"
 	"github.com/meshnode/meshnode/internal/core/job/borrow"
 	"github.com/meshnode/meshnode/internal/core/job/ledger"
@@ -45,6 +46,30 @@ func (cm *committer) admit(ctx context.Context, doc []byte) (protocol.CID, *prot
 		return "", nil, fmt.Errorf("storing the manifest: %w", err)
 	}
 	return id, m, nil
+}
+
+// bytesPerJob is about what the records of a small job take on a disk once it has ended.
+const bytesPerJob = 4 << 10
+
+// fullError is the refusal of a new job for lack of room.
+type fullError struct{ error }
+
+// checkRoom fails with a fullError if this node has too many open jobs for another, or too little space. It keeps enough
+// for those that it has accepted to finish.
+func (e *Engine) checkRoom(ctx context.Context, doc []byte) error {
+	open, limit := e.loop.openCount.Load(), int64(cmp.Or(e.MaxOpen, protocol.MaxOpenJobs))
+	var refusal error
+	if open >= limit {
+		refusal = fmt.Errorf("node %s already has %d open jobs, which is the limit; wait until some have ended, or cancel some",
+			e.Cluster.Name(), open)
+	} else if open > minWindow && e.Store.Admits(ctx, open*bytesPerJob) != nil {
+		refusal = fmt.Errorf("node %s needs its free space of %s for the results of its %d open jobs; "+
+			"wait until some have ended, or free some space there", e.Cluster.Name(), quantity.FormatBytes(e.Store.FreeDisk()), open)
+	}
+	if refusal == nil || e.State(ctx, protocol.JobID(doc)) != nil { // a submitter may repeat a commit
+		return nil
+	}
+	return rpc.WithCause(api.RefusedFull, fullError{refusal})
 }
 
 // Runnable fails with api.ErrNoCapableNode unless some nodes can run a job; see runnable.Check.
@@ -91,11 +116,12 @@ func (cm *committer) commit(ctx context.Context, doc []byte, inputCopies int) (c
 	return copies, nil
 }
 
-// isCommitted reports whether this node has a commit of a job in memory.
+// isCommitted reports whether this node has the commit of a job that is open or has just ended.
 func (cm *committer) isCommitted(ctx context.Context, id protocol.CID) (committed bool) {
-	if cm.manifest(id) != nil {
-		cm.withJob(ctx, id, func(_ time.Time, j *job) { committed = j.plan.Ledger.Fact(protocol.Committed) != nil })
-	}
+	cm.loop.Do(ctx, func(time.Time) {
+		j := cm.loop.jobs[id]
+		committed = cm.loop.parking.IsParked(id) || j != nil && j.plan.Ledger.Fact(protocol.Committed) != nil
+	})
 	return committed
 }
 

@@ -5,8 +5,9 @@
 // disk and run tasks, and pass closures to the loop. No closure crosses the package's boundary, and
 // all exported methods are safe for concurrent use.
 //
-// The loop holds open jobs and a few recently used ended ones. Other ended jobs are summaries in a
-// ledger.Archive, and are loaded again when a query needs their details.
+// The loop holds the jobs that run or whose turn is near, and a few recently used ended ones. All others are rows in a
+// catalog.Catalog, and are loaded when a message or a query needs their details. Package backlog decides which open jobs
+// those are.
 package engine
 
 import (
@@ -21,10 +22,12 @@ import (
 
 	"github.com/meshnode/meshnode/internal/base/lifetime"
 	"github.com/meshnode/meshnode/internal/core/data/replica"
+	"github.com/meshnode/meshnode/internal/core/job/catalog"
 	"github.com/meshnode/meshnode/internal/core/job/executor"
 	"github.com/meshnode/meshnode/internal/core/job/jobkey"
 	"github.com/meshnode/meshnode/internal/core/job/ledger"
 	"github.com/meshnode/meshnode/internal/core/job/meter"
+	"github.com/meshnode/meshnode/internal/core/job/reconcile"
 	"github.com/meshnode/meshnode/internal/core/job/verify"
 	"github.com/meshnode/meshnode/internal/core/net/cluster"
 	"github.com/meshnode/meshnode/internal/core/task"
@@ -39,7 +42,7 @@ type Repair interface {
 	Forget(job protocol.CID)
 }
 
-// Config holds the dependencies of an Engine. Every field but AwaitWake and Ended is required.
+// Config holds the dependencies of an Engine. The fields up to DiskFull are required.
 type Config struct {
 	Cluster  *cluster.Cluster
 	Store    *storage.Store
@@ -58,15 +61,20 @@ type Config struct {
 	AwaitWake func(context.Context)
 	// Ended is called when a job ends, or gets new records afterward. It must not block.
 	Ended func(job protocol.CID)
+	// Grace is how long a node may be absent before others take its jobs. The default is scheduler.RepairGrace.
+	Grace time.Duration
+	// Window and MaxOpen replace the size of each queue's window and protocol.MaxOpenJobs, for tests.
+	Window, MaxOpen int
 }
 
 // deps is what the parts of an Engine share.
 type deps struct {
 	Config
-	verify    verify.Verifier
-	id        peer.ID
-	archive   *ledger.Archive
-	manifests sync.Map // protocol.CID -> *protocol.Manifest, of the jobs in the loop
+	verify     verify.Verifier
+	id         peer.ID
+	catalog    *catalog.Catalog
+	reconciler *reconcile.Reconciler
+	manifests  sync.Map // protocol.CID -> *protocol.Manifest, of the jobs in the loop
 }
 
 // manifest returns the manifest of a job that is in the loop, or nil.
@@ -97,14 +105,22 @@ type Engine struct {
 
 // New returns an Engine and registers its RPC handlers. It starts nothing.
 func New(cfg Config) (*Engine, error) {
-	archive, err := ledger.OpenArchive(cfg.Store)
+	jobs, err := catalog.Open(cfg.Store, cfg.Ledgers, cfg.Cluster.IsLocal)
 	if err != nil {
-		return nil, fmt.Errorf("reading the list of ended jobs: %w", err)
+		return nil, fmt.Errorf("reading the catalog of jobs: %w", err)
 	}
-	d := &deps{Config: cfg, id: cfg.Cluster.ID(), archive: archive}
+	d := &deps{Config: cfg, id: cfg.Cluster.ID(), catalog: jobs}
 	d.verify = verify.Verifier{Cluster: cfg.Cluster, Store: cfg.Store, Ledgers: cfg.Ledgers, Manifest: d.manifest}
-	ld := &loader{deps: d, loop: newLoop(d)}
+	l, err := newLoop(d)
+	if err != nil {
+		return nil, fmt.Errorf("reading the waiting jobs: %w", err)
+	}
+
+	ld := &loader{deps: d, loop: l}
 	e := &Engine{loader: ld, committer: &committer{ld}}
+	d.reconciler = reconcile.New(reconcile.Config{
+		Cluster: cfg.Cluster, Catalog: jobs, Jobs: e, Logger: cfg.Logger, Grace: cmp.Or(cfg.Grace, scheduler.RepairGrace),
+	})
 	e.sweeper = &sweeper{loader: ld, resumed: make(chan struct{})}
 	cfg.Cluster.OnCapabilities(func(ctx context.Context) { e.loop.Post(ctx, e.loop.discovered) })
 	e.register(cfg.Cluster.Wire)
@@ -116,10 +132,10 @@ func (e *Engine) Run(ctx context.Context) {
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	wg.Go(func() { e.loop.spans.executor.Report(ctx) })
-	wg.Go(func() { e.reconcile(ctx) })
 	wg.Go(func() { e.enforceRemovals(ctx) })
 	wg.Go(func() {
 		e.sweeper.resume(ctx)
+		wg.Go(func() { e.reconciler.Run(ctx) })
 		e.sweeper.run(ctx)
 	})
 	e.loop.run(ctx)
@@ -165,8 +181,13 @@ func (e *Engine) Backlog(ctx context.Context) (tasks, messages int, err error) {
 	return tasks, messages, err
 }
 
-// SendLedger sends a job's whole ledger to its current coordinators until they acknowledge it.
+// SendLedger sends a job's whole ledger to its current coordinators until they acknowledge it. It leaves a parked job
+// to HandOverJobs.
 func (e *Engine) SendLedger(ctx context.Context, id protocol.CID) error {
+	var isParked bool
+	if err := e.do(ctx, func(time.Time) { isParked = e.loop.parking.IsParked(id) }); err != nil || isParked {
+		return err
+	}
 	e.withJob(ctx, id, func(now time.Time, j *job) {
 		if e.life(j.plan.Manifest) >= scheduler.Expired {
 			return

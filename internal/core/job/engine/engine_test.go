@@ -103,7 +103,7 @@ func TestAcknowledgedCommitIsOnDisk(t *testing.T) {
 		job := n.hangingJob(t)
 		doc, err := n.Store.Get(t.Context(), job)
 		must(t, err)
-		b, err := n.Ledgers.Load(t.Context(), job)
+		b, err := n.Ledgers.Load(t.Context(), nil, job)
 		if err != nil || len(b.Facts) != 1 {
 			t.Fatalf("the ledger has %d facts, %v", len(b.Facts), err)
 		}

@@ -29,12 +29,16 @@ func (e *Engine) register(w *rpc.Wire) {
 	rpc.Handle(w, protocol.SubmitCall, func(ctx context.Context, _ peer.ID, q *protocol.Submit) (*protocol.SubmitAnswer, error) {
 		copies, err := 0, replica.ErrDraining
 		if !e.Cluster.Leaving() {
+			err = e.checkRoom(ctx, q.Manifest)
+		}
+		if err == nil {
 			err = e.Replicas.StoreInline(ctx, q.Sent)
 		}
 		if err == nil {
 			copies, err = e.committer.commit(ctx, q.Manifest, q.InputCopies)
 		}
 		answer := &protocol.SubmitAnswer{Answerer: e.Replicas.Room(), Copies: copies, Pause: time.Duration(e.loop.pause.Load())}
+		answer.Full = errors.As(err, new(fullError))
 		if errors.Is(err, api.ErrNoCapableNode) {
 			answer.NoCapableNode = true
 			answer.Unmet = &protocol.Unmet{Lacks: protocol.LacksOf(err)}
@@ -55,6 +59,7 @@ func (e *Engine) register(w *rpc.Wire) {
 		}
 		return &protocol.PlainAnswer{Answerer: e.Replicas.Room()}, err
 	})
+	rpc.Handle(w, protocol.HandJobsCall, e.acceptJobs)
 	w.Announce(protocol.FeatureEarlyJobs)
 	w.Announce(protocol.FeatureCoordinated)
 	rpc.Handle(w, protocol.RunsCall, e.runs)
@@ -162,7 +167,7 @@ func (e *Engine) CheckReceipts(ctx context.Context, from peer.ID, q *protocol.Ho
 func (e *Engine) storeReceipts(ctx context.Context, id protocol.CID, b ledger.Batch) error {
 	e.withJob(ctx, id, func(now time.Time, j *job) {
 		if j.ended { // the source may be draining, so this copy may be the only one
-			e.Repair.Track(e.endedGroup(id, j.home, j.plan.Manifest.Copies, 0, time.Time{}))
+			e.loop.trackEnded(j, 0, time.Time{})
 		}
 		e.loop.add(now, j, b)
 	})
@@ -172,7 +177,7 @@ func (e *Engine) storeReceipts(ctx context.Context, id protocol.CID, b ledger.Ba
 	}
 	vouched := e.Vouched(ctx, id, results)
 	rest := slices.DeleteFunc(slices.Clone(b.Receipts), func(r ledger.Receipt) bool { _, ok := vouched[r.Body.Result]; return ok })
-	if len(rest) > 0 && !e.Ledgers.Write(ledger.ReceiptRecords(id, rest)...) {
+	if len(rest) > 0 && !e.Ledgers.Write(id, ledger.ReceiptRecords(id, rest)...) {
 		return errNotWritten("a receipt", id)
 	}
 	return nil
@@ -199,8 +204,5 @@ func (e *Engine) Vouched(ctx context.Context, id protocol.CID, results []protoco
 
 // HasEnded implements replica.Ledgers.
 func (e *Engine) HasEnded(ctx context.Context, id protocol.CID) bool {
-	if entry, isArchived := e.archive.Lookup(id); isArchived {
-		return entry.IsWhole
-	}
 	return e.Summary(ctx, id).IsWhole()
 }

@@ -51,6 +51,11 @@ func (hb *heartbeater) sendAll(now time.Time) {
 	}
 	hb.addPreparations(now, out)
 	hb.addCoordinated(now, out)
+	if parking := &hb.loop.parking; !parking.isWaking(now) {
+		for _, id := range parking.Followers(parking.at) {
+			out.to(id).Vouches = true
+		}
+	}
 	for id, h := range out {
 		h.Boot = hb.Cluster.Boot()
 		h.Clock = hb.Cluster.Clock.Local()
@@ -133,11 +138,16 @@ func (hb *heartbeater) announceLoad() {
 
 func (hb *heartbeater) receive(now time.Time, from peer.ID, p *protocol.Ping) {
 	hb.loop.clocks.observeHeartbeat(now, from, p.Clock)
+	if p.Vouches {
+		hb.loop.parking.Vouched(now, from)
+	}
 	claims := map[protocol.CID]protocol.Claim{}
 	if len(p.Claims) > 0 && hb.Cluster.HasRole(from, protocol.RoleWork) {
 		for _, c := range p.Claims {
 			if j := hb.loop.open.byID[c.Job]; j != nil {
 				claims[c.Job], hb.loop.open.awake[c.Job] = c, j
+			} else {
+				hb.loop.parking.loadClaimed(c.Job)
 			}
 		}
 		if hb.Cluster.IsRemote(from) {

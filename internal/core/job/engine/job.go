@@ -7,6 +7,7 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/meshnode/meshnode/internal/core/job/backlog"
 	"github.com/meshnode/meshnode/internal/core/job/ledger"
 	"github.com/meshnode/meshnode/internal/core/job/preparing"
 	"github.com/meshnode/meshnode/protocol"
@@ -20,10 +21,12 @@ const (
 	// maxEndedJobs is the number of ended jobs that stay in memory once they have been unused for
 	// evictAfter. Queries mostly concern recent jobs, and loading a large one takes seconds.
 	maxEndedJobs = 64
-	evictAfter   = 5 * time.Second
+	evictAfter   = time.Second
 	// resendFor is how long unacknowledged records of an ended job are resent. A coordinator with a
 	// full disk would otherwise get them forever.
 	resendFor = time.Minute
+	// trackAfter is how long a job without inputs is open before repair hears of it. Most have ended by then.
+	trackAfter = 5 * time.Second
 )
 
 // job is the loop's state of one job.
@@ -36,7 +39,6 @@ type job struct {
 	// unwritten holds the records that a full disk refused. Until they are written, this node
 	// acknowledges nothing of the job and claims no copy by its receipts.
 	unwritten []storage.Pair
-	hasLogs   bool
 	announced time.Time // when its coordinators were last sent a digest
 	located   time.Time // when the holders of its inputs were last looked up, or later if they need no lookup
 	viewIsOld bool      // a fact, such as its commit, may have changed its coordinators since setNodes
@@ -58,19 +60,33 @@ type job struct {
 	removalsApplied int
 	arrivals        *ledger.Batch // the new records, while discardUntrusted reads the others; otherwise nil
 
-	dormant     bool // as of its last update in the loop's open jobs
-	closed      bool // it has left the loop's open jobs
+	hasNoInputs  bool
+	hasLogs      bool
+	hasOtherData bool           // some result is not contained in its receipt, or there are too many
+	inline       []protocol.CID // the results of the receipts, unless hasOtherData
+	isTracked    bool           // by repair
+
+	place        *backlog.Place // nil unless the job is in the backlog
+	need         scheduler.Need // as of its last tick
+	postponed    bool
+	chores       chores
+	hasRow       bool // the catalog has it as an open job
+	isAwaited    bool // some caller has waited for a milestone
+	isHandedOver bool // it was loaded for records that a peer hands over, and has not got them yet
+
+	opened      time.Time // when it entered the loop's open jobs
+	dormant     bool      // as of its last update in the loop's open jobs
+	closed      bool      // it has left the loop's open jobs
 	ended       bool
 	resendUntil time.Time
 	used        time.Time
-	archived    bool // the archive has a current summary
+	archived    bool // the catalog has a current summary
 }
 
 // state returns the job's status as this node sees it.
 func (j *job) state(now time.Time) protocol.JobState {
-	st, m := j.coordinator.State(now), j.plan.Manifest
-	st.Bytes, st.Policy, st.RunUntil = m.Bytes, m.Policy, m.RunUntil
-	st.Wanted, st.Mode, st.Require, st.Region = m.Copies, m.Mode, m.Require, j.home
+	st := j.coordinator.State(now)
+	addManifest(&st, j.plan, j.home)
 	st.Uncommitted = st.Uncommitted || j.awaitsCommit && j.plan.InputUse() != scheduler.InputsUnused
 	if st.Uncommitted {
 		st.CommitError = j.commitError
@@ -79,14 +95,22 @@ func (j *job) state(now time.Time) protocol.JobState {
 		st.Preparing = j.preparing.List(now)
 		st.Progress = j.preparing.Progress(now)
 	}
+	return st
+}
+
+// addManifest adds to a job's state what the scheduler leaves out.
+func addManifest(st *protocol.JobState, plan *scheduler.Plan, home string) {
+	m := plan.Manifest
+	st.Bytes, st.Policy, st.RunUntil = m.Bytes, m.Policy, m.RunUntil
+	st.Wanted, st.Mode, st.Require, st.Region = m.Copies, m.Mode, m.Require, home
+
 	done, total := 0, 0
 	for i := range m.Stages {
 		if m.Stages[i].IsSource() {
-			done, total = done+j.plan.StageDone(i), total+m.Stages[i].Tasks
+			done, total = done+plan.StageDone(i), total+m.Stages[i].Tasks
 		}
 	}
 	st.BytesDone = int64(float64(m.Bytes) * float64(done) / float64(total))
-	return st
 }
 
 // summary describes the job, which must have ended.
@@ -113,11 +137,13 @@ func (l *loop) newJob(now time.Time, id protocol.CID, m *protocol.Manifest) *job
 		home: l.Cluster.Home(m), plan: scheduler.NewPlan(id, m), started: m.Created,
 		checking: map[protocol.Key]bool{}, milestone: milestone{next: make(chan struct{})}, used: now,
 		removalsApplied: l.Cluster.Removals(), // by merge
+		hasNoInputs:     hasNoInputs(m), opened: now, chores: chores{since: now},
 	}
 	j.coordinator = scheduler.NewSteward(j.plan, l.id, newRand())
 	l.clock.SetOwn(l.Cluster.Clock.Error()) // a job may be loaded before the first tick
 	j.coordinator.SetClock(l.clock)
 	j.coordinator.SetTakeovers(&l.takeovers)
+	j.coordinator.SetVouched(l.parking.LastVouched)
 	l.jobs[id] = j
 	l.open.add(j)
 	l.manifests.Store(id, m)
@@ -146,9 +172,8 @@ func (l *loop) setNodes(now time.Time, j *job) bool {
 	return true
 }
 
-// loadJob adds a job with the records from its ledger on disk. It reports false if the loop is full. A job that is
-// new to the whole mesh has nothing to announce.
-func (l *loop) loadJob(now time.Time, id protocol.CID, m *protocol.Manifest, stored ledger.Batch, isNew bool) bool {
+// loadJob adds a job with the records from its ledger on disk. It reports false if the loop is full.
+func (l *loop) loadJob(now time.Time, id protocol.CID, m *protocol.Manifest, stored ledger.Batch, why purpose) bool {
 	if l.jobs[id] != nil {
 		return true
 	}
@@ -157,30 +182,52 @@ func (l *loop) loadJob(now time.Time, id protocol.CID, m *protocol.Manifest, sto
 	}
 	l.refreshIfStale(now)
 	j := l.newJob(now, id, m)
-	if isNew {
+	j.isHandedOver = why == forHandover
+	if why == forCommit || why == forHandover {
 		j.announced = now
 	}
+
+	var summary *ledger.Summary
 	var history []protocol.Event
-	if _, j.archived = l.archive.Lookup(id); j.archived {
-		history = l.archive.History(id) // the merge removes an outdated summary with its history
+	if l.parking.IsParked(id) {
+		l.parking.restore(now, j, why == forTurn)
+	} else if why != forCommit {
+		summary = l.catalog.Summary(id)
 	}
-	// The disk also has the receipts that the ledger dropped. Earlier stages decide which ones count.
-	slices.SortStableFunc(stored.Receipts, func(a, b ledger.Receipt) int { return a.Body.Task.Stage - b.Body.Task.Stage })
+	if summary != nil {
+		j.archived = true
+		history = l.catalog.History(id) // the merge removes an outdated summary with its history
+	}
+
+	sortByStage(stored.Receipts)
 	l.merge(now, j, stored, true)
-	switch {
-	case j.ended && len(history) > 0:
+	if j.ended && len(history) > 0 {
 		j.coordinator.SetHistory(history)
-	case !j.ended:
-		l.writer.unarchive(j) // in case the record of its end was lost
-		l.trackOpen(now, j)
+	}
+	if summary != nil && (!j.ended || summary.Version != j.coordinator.Ending().Version()) {
+		l.writer.unarchive(j) // the record of its end was lost, or an earlier release has written the summary
+	}
+	if !j.ended {
+		l.noteOpen(j)
+	}
+	if j.place == nil && l.parking.IsParked(id) { // the record of its commit was lost
+		l.parking.remove(id)
 	}
 	return true
 }
 
-// trackOpen tells the other services of a job that has entered the loop's open jobs.
-func (l *loop) trackOpen(now time.Time, j *job) {
+// sortByStage sorts the receipts from a disk, which also has those that the ledger has dropped. Earlier stages decide
+// which ones count.
+func sortByStage(receipts []ledger.Receipt) {
+	slices.SortStableFunc(receipts, func(a, b ledger.Receipt) int { return a.Body.Task.Stage - b.Body.Task.Stage })
+}
+
+// noteOpen tells the other services of a job that has entered the loop's open jobs.
+func (l *loop) noteOpen(j *job) {
 	l.Cluster.DiscoverLater(l.members.nodes)
-	l.Repair.Track(scheduler.RepairGroup{Key: string(j.plan.Job), Copies: min(2, len(l.Cluster.Storing())), Since: now, Growing: true})
+	if !j.hasNoInputs {
+		l.trackOpen(j)
+	}
 }
 
 // reassign updates a job's view of the nodes, and announces the job if its coordinators change.
@@ -215,6 +262,7 @@ func (l *loop) merge(now time.Time, j *job, b ledger.Batch, fromDisk bool) {
 	var added ledger.Batch
 	var effects []scheduler.Effect
 	stopped, was, epoch := false, j.plan.Ended(), j.plan.Ledger.Epoch()
+	wasSelfContained := j.ended && j.isSelfContained()
 	for _, f := range b.Facts { // first, because they decide which receipts a full ledger keeps
 		if !l.verify.AllowsFact(j.plan.Manifest, f.Body, fromDisk || f.Vouched) || !j.plan.AddFact(f.Signed, f.Body) {
 			continue
@@ -222,7 +270,7 @@ func (l *loop) merge(now time.Time, j *job, b ledger.Batch, fromDisk bool) {
 		added.Facts = append(added.Facts, f)
 		stopped = stopped || f.Body.Kind == protocol.Stopped
 		if f.Body.Run != nil {
-			j.coordinator.FailedRun(now, f.Body.By, f.Body.Run)
+			j.coordinator.FailedRun(j.failedAt(now, f.Body, fromDisk), f.Body.By, f.Body.Run)
 		}
 	}
 	isOpen := j.plan.Ended() == nil
@@ -248,6 +296,7 @@ func (l *loop) merge(now time.Time, j *job, b ledger.Batch, fromDisk bool) {
 	if !j.hasLogs {
 		j.hasLogs = len(added.Logs()) > 0
 	}
+	j.noteResults(added.Receipts)
 	if fromDisk {
 		j.coordinator.Resumed()
 	} else {
@@ -272,6 +321,9 @@ func (l *loop) merge(now time.Time, j *job, b ledger.Batch, fromDisk bool) {
 	if j.ended && j.plan.Ended() == nil {
 		l.reopen(now, j)
 	}
+	if !j.ended {
+		l.parking.add(j)
+	}
 	// A tick may have published these records. If the ledger kept none, another tick would publish them again.
 	if !j.ended && (hasGrown || fromDisk) {
 		l.tickJob(now, j)
@@ -280,12 +332,23 @@ func (l *loop) merge(now time.Time, j *job, b ledger.Batch, fromDisk bool) {
 		if was != nil {
 			l.amend(j, was)
 		}
-		if j.plan.Ledger.Fact(protocol.Removed) != nil { // its result no longer lacks copies
-			l.Repair.Track(l.endedGroup(j.plan.Job, j.home, j.plan.Manifest.Copies, 0, time.Time{}))
+		isRemoved := j.plan.Ledger.Fact(protocol.Removed) != nil // its result no longer lacks copies
+		hasChangedKind := was != nil && !fromDisk && wasSelfContained != j.isSelfContained()
+		if isRemoved || hasChangedKind {
+			l.trackEnded(j, 0, time.Time{})
 		}
 		l.noteVersion(j)
 	}
 	j.noteMilestone()
+}
+
+// failedAt returns the time from which the delay after a failed run counts. A job that was parked for that delay must
+// not wait for it again.
+func (j *job) failedAt(now time.Time, failure *protocol.Fact, fromDisk bool) time.Time {
+	if fromDisk && j.hasRow && failure.At.Before(now) {
+		return failure.At
+	}
+	return now
 }
 
 // end stops a job's local tasks, tells its workers, and hands its data over to repair.
@@ -295,6 +358,8 @@ func (l *loop) end(now time.Time, j *job) {
 	j.ended = true
 	j.resendUntil = now.Add(resendFor)
 	l.open.remove(j)
+	l.parking.remove(id)
+	j.place = nil
 	l.perform(now, l.worker.Drop(id))
 	l.freeScratch(j)
 	j.releaseExitLogs(0)
@@ -302,7 +367,9 @@ func (l *loop) end(now time.Time, j *job) {
 		return // it was only loaded again
 	}
 	l.Logger.Info("job ended", "job", id, "how", fact.Kind, "why", fact.Text)
-	l.broadcast(j, fact.Kind)
+	if !j.isHandedOver { // otherwise its workers have been told long ago
+		l.broadcast(j, fact.Kind)
+	}
 	if fact.Freed && fact.By == l.id { // some nodes have only the job's inputs, and would not hear of its end
 		l.Group.Run(l.Replicas.Space.ReclaimAll)
 	}
@@ -319,16 +386,7 @@ func (l *loop) end(now time.Time, j *job) {
 		copies = min(copies, protocol.IntermediateCopies)
 	}
 	age := max(0, l.Cluster.Clock.Now().Sub(m.Created))
-	l.Repair.Track(l.endedGroup(id, j.home, m.Copies, copies, now.Add(-age)))
-}
-
-// endedGroup describes an ended job to repair. Only the job's own region restores its copies.
-func (d *deps) endedGroup(id protocol.CID, home string, want, copies int, since time.Time) scheduler.RepairGroup {
-	g := scheduler.RepairGroup{Key: string(id), Copies: copies, Since: since}
-	if d.Cluster.IsLocal(home) {
-		g.Want, g.Ledger = want, true
-	}
-	return g
+	l.trackEnded(j, copies, now.Add(-age))
 }
 
 // broadcast sends the facts of one kind to every node that works on a job, unless that node has made it final itself.
@@ -342,7 +400,7 @@ func (l *loop) broadcast(j *job, kind protocol.FactKind) {
 	}
 }
 
-// evict moves the least recently used ended jobs from memory to the archive.
+// evict drops the least recently used ended jobs from memory.
 func (l *loop) evict(now time.Time) {
 	if excess := len(l.jobs) - len(l.open.byID) - maxEndedJobs; excess > 0 {
 		l.evictOldest(now, evictAfter, excess)
@@ -351,18 +409,16 @@ func (l *loop) evict(now time.Time) {
 
 // evictOldest evicts up to limit ended jobs that have been unused for idle, and reports whether it has evicted any.
 func (l *loop) evictOldest(now time.Time, idle time.Duration, limit int) (evicted bool) {
+	l.writer.archiveEnded(l.jobs)
 	var unused []*job
 	for _, j := range l.jobs {
-		if j.ended && len(j.unwritten) == 0 && now.Sub(j.used) >= idle {
+		if j.ended && j.archived && now.Sub(j.used) >= idle {
 			unused = append(unused, j)
 		}
 	}
 	slices.SortFunc(unused, func(a, b *job) int { return a.used.Compare(b.used) })
 
 	for _, j := range unused[:min(limit, len(unused))] {
-		if !l.writer.archiveJob(j) {
-			break
-		}
 		l.remove(j.plan.Job)
 		evicted = true
 	}

@@ -2,11 +2,12 @@ package engine
 
 import (
 	"context"
-	"errors"
+	"maps"
 	"slices"
 	"time"
 
 	"github.com/meshnode/meshnode/internal/base/lifetime"
+	"github.com/meshnode/meshnode/internal/core/job/catalog"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/scheduler"
 )
@@ -22,6 +23,8 @@ const (
 	strayEvery = 10 * time.Minute
 	// maxStrays bounds the manifests that one such search requests from other nodes.
 	maxStrays = 16
+	// maxForgotten bounds the expired jobs that one step of the loop removes.
+	maxForgotten = 1024
 )
 
 // sweeper keeps the loop and the disk in line: it loads the jobs that are only on disk, and deletes those
@@ -34,30 +37,36 @@ type sweeper struct {
 	resumed chan struct{} // closed when the open jobs on disk have been loaded
 }
 
-// resume loads the jobs on disk that are not archived. It waits until the node is back in its mesh,
-// because a node that is alone would take itself for the coordinator of every job.
+// resume loads the jobs that have changed since the catalog described them. It waits until the node is back in its
+// mesh, because a node that is alone would take itself for the coordinator of every job.
 func (s *sweeper) resume(ctx context.Context) {
 	defer close(s.resumed)
-	for _, entry := range s.archive.Entries() {
-		s.Repair.Track(s.endedGroup(entry.Job, entry.Region, entry.Copies, 0, time.Time{}))
+	err := s.catalog.Each(func(r *catalog.Row) error {
+		if !r.IsSelfContained {
+			s.Repair.Track(groupOf(r))
+		}
+		return ctx.Err()
+	})
+	if err != nil && ctx.Err() == nil {
+		s.Logger.Error("failed to read the catalog of jobs", "error", err)
 	}
-	// With nothing to load there is no reason to wait, and a new node may take long to join.
-	if len(s.strays()) > 0 && lifetime.Await(ctx, s.Cluster.Ready()) {
+
+	// With no open job there is no reason to wait, and a new node may take long to join.
+	hasOpenJobs := len(s.strays()) > 0 || s.catalog.Count(protocol.PhaseOpen) > 0
+	if hasOpenJobs && lifetime.Await(ctx, s.Cluster.Ready()) {
 		s.loop.clocks.sample(ctx, s.Cluster.Sources(nil))
 		s.loadStrays(ctx, 0)
 	}
+	s.loop.Do(ctx, s.loop.parking.start)
 }
 
-// strays returns the jobs that have a ledger on disk but are neither in the loop nor in the archive.
+// strays returns the jobs that are marked as changed, but are not in the loop.
 func (s *sweeper) strays() []protocol.CID {
-	jobs, err := s.Ledgers.Jobs()
+	jobs, err := s.Ledgers.Changed()
 	if err != nil {
 		s.Logger.Error("failed to list the jobs on disk", "error", err)
 	}
-	return slices.DeleteFunc(jobs, func(id protocol.CID) bool {
-		_, archived := s.archive.Lookup(id)
-		return archived || s.manifest(id) != nil
-	})
+	return slices.DeleteFunc(jobs, func(id protocol.CID) bool { return s.manifest(id) != nil })
 }
 
 // loadStrays loads the strays, or deletes those that have expired. It requests up to fetches missing
@@ -77,9 +86,14 @@ func (s *sweeper) loadStrays(ctx context.Context, fetches int) {
 		switch {
 		case err != nil:
 		case s.life(m) == scheduler.Forgotten:
-			s.delete(id)
+			s.forget(ctx, map[protocol.CID]time.Time{id: m.KeepUntil})
 		default:
-			err = s.load(id, m, s.id)
+			err = s.load(id, m, s.id, forMessage)
+			s.loop.Do(ctx, func(time.Time) {
+				if j := s.loop.jobs[id]; j != nil {
+					s.loop.writer.unarchive(j) // so that a new summary removes the mark
+				}
+			})
 		}
 		if err != nil && ctx.Err() == nil {
 			s.Logger.Info("failed to load a job from disk", "job", id, "error", err)
@@ -104,11 +118,11 @@ func (s *sweeper) run(ctx context.Context) {
 // expire stops the tasks of jobs that may no longer run, and deletes the jobs that are to be
 // forgotten at the given time. A later garbage collection removes their blocks.
 func (s *sweeper) expire(ctx context.Context, at time.Time) {
-	forgotten := map[protocol.CID]bool{}
-	for _, entry := range s.archive.Entries() {
-		if at.After(scheduler.ForgetAt(entry.KeepUntil)) {
-			forgotten[entry.Job] = true
-		}
+	forgetAfter := scheduler.ForgetAt(at).Sub(at)
+	forgotten, err := s.catalog.Expired(at.Add(-forgetAfter))
+	if err != nil {
+		s.Logger.Error("failed to look for expired jobs", "error", err)
+		return
 	}
 	s.loop.Do(ctx, func(now time.Time) {
 		for id, j := range s.loop.jobs {
@@ -118,24 +132,40 @@ func (s *sweeper) expire(ctx context.Context, at time.Time) {
 				s.loop.freeScratch(j)
 			}
 			if life == scheduler.Forgotten {
-				forgotten[id] = true
+				forgotten[id] = j.plan.Manifest.KeepUntil
 			}
 		}
-		for id := range forgotten {
-			s.loop.remove(id)
-			s.loop.worker.Forget(id)
-			s.loop.reconciler.Forget(id)
-		}
 	})
-	for id := range forgotten {
-		s.delete(id)
+	s.forget(ctx, forgotten)
+}
+
+// forget removes expired jobs from the loop and the disk, given until when each was kept.
+func (s *sweeper) forget(ctx context.Context, jobs map[protocol.CID]time.Time) {
+	for batch := range slices.Chunk(slices.Collect(maps.Keys(jobs)), maxForgotten) {
+		isRemoved := s.loop.Do(ctx, func(time.Time) {
+			for _, id := range batch {
+				s.loop.remove(id)
+				s.loop.parking.remove(id)
+				s.loop.worker.Forget(id)
+			}
+		})
+		if !isRemoved {
+			return
+		}
+		for _, id := range batch {
+			s.delete(id, jobs[id])
+		}
 	}
 }
 
-// delete removes an expired job from the disk.
-func (s *sweeper) delete(id protocol.CID) {
+// delete removes an expired job from the disk. Its row goes last, so that an interrupted deletion is repeated.
+func (s *sweeper) delete(id protocol.CID, keepUntil time.Time) {
 	s.Repair.Forget(id)
-	if err := errors.Join(s.archive.Remove(id), s.Ledgers.Delete(id)); err != nil {
+	err := s.Ledgers.Delete(id)
+	if err == nil {
+		err = s.catalog.Delete(id, keepUntil)
+	}
+	if err != nil {
 		s.Logger.Error("failed to delete an expired job", "job", id, "error", err)
 		return
 	}

@@ -37,9 +37,23 @@ func (ld *loader) do(ctx context.Context, f func(now time.Time)) error {
 	return nil
 }
 
+// purpose is why a job is loaded.
+type purpose int
+
+const (
+	forMessage  purpose = iota // or for a query
+	forCommit                  // the job is new to the whole mesh
+	forTurn                    // the backlog has asked for it
+	forHandover                // a peer is about to give all of its records
+)
+
 // ensureJob makes sure that a job is in the loop. It reads the manifest from disk, or fetches it
 // from the peer that mentioned the job. It fails with errExpired.
 func (ld *loader) ensureJob(ctx context.Context, id protocol.CID, from peer.ID) error {
+	return ld.ensureJobFor(ctx, id, from, forMessage)
+}
+
+func (ld *loader) ensureJobFor(ctx context.Context, id protocol.CID, from peer.ID, why purpose) error {
 	if m := ld.manifest(id); m != nil {
 		return ld.checkLife(id, m)
 	}
@@ -57,17 +71,17 @@ func (ld *loader) ensureJob(ctx context.Context, id protocol.CID, from peer.ID) 
 			}
 		}
 	}
-	return ld.load(id, m, from)
+	return ld.load(id, m, from, why)
 }
 
 // load adds a job to the loop, with the records that this node's disk has of it. From has mentioned the job.
-func (ld *loader) load(id protocol.CID, m *protocol.Manifest, from peer.ID) error {
+func (ld *loader) load(id protocol.CID, m *protocol.Manifest, from peer.ID, why purpose) error {
 	// The work is not wasted if the requester gives up: its retry finds the job loaded.
 	ctx := ld.Group.Context()
 	if err := cmp.Or(ld.verify.CheckSubmitter(ctx, id, m, from), ld.checkLife(id, m)); err != nil {
 		return err
 	}
-	stored, err := ld.Ledgers.Load(ctx, id)
+	stored, err := ld.Ledgers.Load(ctx, &ld.Cluster.Seen, id)
 	if err == nil && ld.hasCompromised(stored) && !hasEnded(id, m, stored) {
 		err = ld.deleteCompromised(ctx, id) // the merge leaves them out
 	}
@@ -77,9 +91,11 @@ func (ld *loader) load(id protocol.CID, m *protocol.Manifest, from peer.ID) erro
 	if err := ld.verify.StoreInlined(ctx, stored); err != nil && ctx.Err() == nil {
 		ld.Logger.Error("failed to restore the results in a ledger", "job", id, "error", err)
 	}
-	isNew := from == ld.id && len(stored.Facts)+len(stored.Receipts) == 0 // only a commit or an early start loads such a job
+	if from == ld.id && len(stored.Facts)+len(stored.Receipts) == 0 { // only a commit or an early start loads such a job
+		why = forCommit
+	}
 	loaded := false
-	if err := ld.do(ctx, func(now time.Time) { loaded = ld.loop.loadJob(now, id, m, stored, isNew) }); err != nil {
+	if err := ld.do(ctx, func(now time.Time) { loaded = ld.loop.loadJob(now, id, m, stored, why) }); err != nil {
 		return fmt.Errorf("loading job %s: %w", id, err)
 	}
 	if !loaded {
@@ -90,28 +106,60 @@ func (ld *loader) load(id protocol.CID, m *protocol.Manifest, from peer.ID) erro
 	return nil
 }
 
-// loadArchived loads a job if it is in the archive, and reports whether it is now in the loop.
-func (ld *loader) loadArchived(ctx context.Context, id protocol.CID) bool {
-	if _, archived := ld.archive.Lookup(id); !archived {
-		return false
+// loadParked loads the jobs that the backlog has asked for, in order.
+func (ld *loader) loadParked(ctx context.Context, jobs []protocol.CID) {
+	for _, id := range jobs {
+		m, err := ld.Replicas.Manifest(ctx, id, nil)
+		if err != nil { // this node's copy is damaged
+			m, err = ld.Replicas.Manifest(ctx, id, ld.Cluster.Sources(nil))
+		}
+		if err == nil {
+			err = ld.load(id, m, ld.id, forTurn)
+		}
+		if err == nil || ctx.Err() != nil {
+			continue
+		}
+		if !errors.Is(err, errExpired) {
+			ld.Logger.Warn("failed to load a waiting job; retrying later", "job", id, "error", err)
+		}
+		ld.loop.Post(ctx, func(time.Time) { ld.loop.parking.Failed(ld.loop.parking.at, id) })
 	}
+}
+
+// loadArchived loads a job if it has ended and is not in the loop.
+func (ld *loader) loadArchived(ctx context.Context, id protocol.CID) {
+	if ld.manifest(id) == nil && ld.catalog.Summary(id) != nil {
+		ld.loadKnown(ctx, id)
+	}
+}
+
+// loadKnown loads a job that is in the catalog, and reports whether it is now in the loop.
+func (ld *loader) loadKnown(ctx context.Context, id protocol.CID) bool {
 	err := ld.ensureJob(ctx, id, ld.id)
 	if err != nil && ctx.Err() == nil && !errors.Is(err, errExpired) {
-		ld.Logger.Warn("failed to load an ended job", "job", id, "error", err)
+		ld.Logger.Warn("failed to load a job", "job", id, "error", err)
 	}
 	return err == nil
 }
 
+// maxLoads bounds the attempts of withJob. A job may be parked again before the loop gets to the caller.
+const maxLoads = 3
+
 // withJob calls f in the loop if this node knows the job, and reports whether it did.
 func (ld *loader) withJob(ctx context.Context, id protocol.CID, f func(now time.Time, j *job)) (found bool) {
+	var isParked bool
 	visit := func(now time.Time) {
+		isParked = ld.loop.parking.IsParked(id)
 		if j := ld.loop.jobs[id]; j != nil {
 			j.used, found = now, true
 			f(now, j)
 		}
 	}
-	if ld.loop.Do(ctx, visit) && !found && ld.loadArchived(ctx, id) {
-		ld.loop.Do(ctx, visit)
+	for loads := 0; ld.loop.Do(ctx, visit) && !found && loads < maxLoads; loads++ {
+		isKnown := isParked || ld.catalog.Summary(id) != nil || ld.manifest(id) != nil
+		if !isKnown || !ld.loadKnown(ctx, id) {
+			break
+		}
 	}
 	return found
 }

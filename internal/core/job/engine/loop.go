@@ -45,12 +45,12 @@ type loop struct {
 
 	clocks *clockSync
 
-	worker     *scheduler.Worker
-	courier    *scheduler.Courier
-	clock      *scheduler.Clock
-	reconciler *scheduler.Reconciler
-	takeovers  scheduler.Takeovers
-	pause      atomic.Int64 // takeovers.Pause, which any goroutine may read
+	worker    *scheduler.Worker
+	courier   *scheduler.Courier
+	clock     *scheduler.Clock
+	takeovers scheduler.Takeovers
+	pause     atomic.Int64 // takeovers.Pause, which any goroutine may read
+	openCount atomic.Int64 // likewise the length of the backlog
 
 	jobs    map[protocol.CID]*job
 	open    openJobs
@@ -61,6 +61,7 @@ type loop struct {
 	reopened chan struct{} // wakes enforceRemovals
 
 	members     memberView
+	parking     parking
 	loans       loans
 	dispatcher  dispatcher
 	heartbeater heartbeater
@@ -74,11 +75,11 @@ type loop struct {
 	evicted time.Time // when DiskFull was last called
 }
 
-func newLoop(d *deps) *loop {
+func newLoop(d *deps) (*loop, error) {
 	l := &loop{
 		deps: d, Queue: eventqueue.New(), awake: time.Now(),
 		worker:  scheduler.NewWorkerWith(d.Cluster.Capabilities(), newRand()),
-		courier: scheduler.NewCourier(rand.Uint64() >> 1), clock: scheduler.NewClock(), reconciler: scheduler.NewReconciler(d.id),
+		courier: scheduler.NewCourier(rand.Uint64() >> 1), clock: scheduler.NewClock(),
 		jobs: map[protocol.CID]*job{}, open: newOpenJobs(), reopened: make(chan struct{}, 1),
 		granted: map[uint64]chan struct{}{}, seated: map[jobTask]context.CancelCauseFunc{},
 	}
@@ -95,13 +96,10 @@ func newLoop(d *deps) *loop {
 		Cluster: d.Cluster, Store: d.Store, Replicas: d.Replicas, Runner: d.Runner, Memos: d.Memos,
 		Reporter: &l.spans, Group: d.Group, Logger: d.Logger,
 	})
-	for _, entry := range d.archive.Entries() {
-		if d.Cluster.IsLocal(entry.Region) {
-			l.reconciler.Set(entry.Job, entry.Copies, entry.Version)
-			l.reconciler.SetVoidable(entry.Job, entry.Voidable)
-		}
-	}
-	return l
+
+	var err error
+	l.parking, err = newParking(l)
+	return l, err
 }
 
 func newRand() *rand.Rand { return rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64())) }
@@ -124,7 +122,7 @@ func (l *loop) run(ctx context.Context) {
 			return
 		case f := <-l.Events():
 			f(l.now())
-			l.flushInbox(time.Now())
+			l.finishStep(time.Now())
 			quietTicks = 0
 			if interval != tickEvery && l.busy() { // f has started something that needs ticks
 				interval = tickEvery
@@ -135,7 +133,7 @@ func (l *loop) run(ctx context.Context) {
 		case <-changed:
 			changed = l.Cluster.Changed()
 			l.members.refreshed = (time.Time{})
-			if len(l.open.byID) > 0 {
+			if l.hasOpenJobs() {
 				l.refresh(l.now())
 			}
 		case <-timer.C:
@@ -154,6 +152,9 @@ func (l *loop) run(ctx context.Context) {
 func (l *loop) observeLag(now, due time.Time) {
 	l.takeovers.Observe(now, now.Sub(due), len(l.open.byID))
 	l.pause.Store(int64(l.takeovers.Pause()))
+	if now.Sub(due) >= protocol.RankWait { // its followers may have taken it for silent
+		l.parking.unsettle(now)
+	}
 }
 
 // tickInterval returns the time until the next tick, given the number of ticks since the last event.
@@ -171,7 +172,7 @@ func (l *loop) tickInterval(quietTicks int) time.Duration {
 func (l *loop) onlyRuns() bool {
 	running, _ := l.worker.Load()
 	mayTakeMore := running < l.Cluster.Capabilities().Cores
-	if mayTakeMore || l.messagesPending() || l.worker.Waiting() {
+	if mayTakeMore || l.messagesPending() || l.worker.Waiting() || l.parking.IsRanking() {
 		return false
 	}
 	for j := range l.open.all() {
@@ -192,11 +193,7 @@ func (l *loop) shutDown() {
 	for _, cancel := range l.seated {
 		cancel(nil)
 	}
-	for _, j := range l.jobs {
-		if j.ended {
-			l.writer.archiveJob(j)
-		}
-	}
+	l.writer.archiveEnded(l.jobs)
 }
 
 // now returns the time of the next step. If the machine was suspended since the last one, it first
@@ -213,6 +210,7 @@ func (l *loop) now() time.Time {
 		l.awake = now
 		l.open.version++
 		l.worker.Woke(now, slept)
+		l.parking.wake(now)
 		for j := range l.open.all() {
 			l.perform(now, j.coordinator.Woke(now))
 		}
@@ -222,8 +220,10 @@ func (l *loop) now() time.Time {
 
 // busy reports whether a timeout may expire soon.
 func (l *loop) busy() bool {
-	return l.needsTicks() || l.messagesPending() || l.worker.Waiting()
+	return l.needsTicks() || l.messagesPending() || l.worker.Waiting() || l.parking.Busy(l.parking.at)
 }
+
+func (l *loop) hasOpenJobs() bool { return len(l.open.byID) > 0 || l.parking.Len() > 0 }
 
 func (l *loop) messagesPending() bool {
 	return len(l.inbox) > 0 || l.dispatcher.acks.pending() || l.courier.Waiting() > 0
@@ -242,6 +242,9 @@ func (l *loop) tick(now time.Time) {
 			j.announced = now
 			l.announce(j)
 		}
+		if now.Sub(j.opened) >= trackAfter {
+			l.trackOpen(j)
+		}
 		if j.coordinator.Acting() && !j.awaitsCommit && now.Sub(j.located) >= slower*locateEvery {
 			unlocated = append(unlocated, j)
 		}
@@ -251,17 +254,27 @@ func (l *loop) tick(now time.Time) {
 		l.perform(now, l.worker.Tick(now, l.id, l.members.nodes, l.Cluster.Capabilities()))
 	}
 	l.resend(now)
+	l.parking.tick(now)
 	if now.Sub(l.heartbeater.sent) >= protocol.PingEvery {
 		l.heartbeater.sent = now
 		l.heartbeater.sendAll(now)
 		l.heartbeater.announceLoad()
+		l.writer.archiveEnded(l.jobs)
 		l.evict(now)
 	}
-	if active {
+	if l.hasOpenJobs() {
 		l.refreshIfStale(now)
 		l.loans.borrow(now)
 	}
 	l.dispatcher.acks.flush(now, l.send)
+	l.finishStep(now)
+}
+
+// finishStep follows each event and tick. A job that has ended frees a seat, whose next job sends offers to this node.
+func (l *loop) finishStep(now time.Time) {
+	l.flushInbox(now)
+	l.parking.advance(now)
+	l.openCount.Store(int64(l.parking.Len()))
 	l.flushInbox(now)
 }
 
@@ -280,6 +293,7 @@ func (l *loop) tickIfDue(now time.Time, j *job) {
 func (l *loop) tickJob(now time.Time, j *job) {
 	l.perform(now, j.coordinator.Tick(now))
 	l.open.update(j)
+	l.parking.report(now, j)
 }
 
 // resend repeats the unacknowledged records. Their jobs count as used, because an eviction would drop
@@ -384,7 +398,8 @@ func (l *loop) refresh(now time.Time) {
 	if l.members.refresh(now, l.loans.current(now)) {
 		jobs = l.open.all
 	}
-	if len(l.open.byID) > 0 {
+	l.parking.setMembers(now, l.members.nodes)
+	if l.hasOpenJobs() {
 		l.Cluster.DiscoverLater(l.members.nodes)
 	}
 	for j := range jobs() {

@@ -102,9 +102,9 @@ func (in *dispatcher) handle(now time.Time, from peer.ID, m protocol.Message) {
 	case *protocol.Bid:
 		if m.Wake && in.loop.open.byID[m.Job] == nil { // return the worker's ticket
 			in.loop.send(from, &protocol.Award{Job: m.Job, Reservation: m.Reservation})
-		} else if j := in.loop.jobs[m.Job]; j == nil {
+		} else if j := in.loop.jobs[m.Job]; j == nil && !in.loop.parking.IsParked(m.Job) {
 			in.Cluster.Refuse(api.RefusedJob)
-		} else if !j.ended {
+		} else if j != nil && !j.ended {
 			in.loop.perform(now, j.coordinator.Bid(now, from, m))
 			in.loop.open.update(j)
 		}

@@ -59,7 +59,6 @@ func (l *loop) beginEpoch(now time.Time, j *job) {
 	id := j.plan.Job
 	l.Logger.Info("job reopened", "job", id, "why", j.plan.State().Reopened)
 	l.writer.unarchive(j)
-	l.reconciler.Forget(id)
 	if err := l.Ledgers.Retain(id); err != nil {
 		l.Logger.Warn("failed to retain the inputs of a reopened job", "job", id, "error", err)
 	}
@@ -76,7 +75,8 @@ func (l *loop) reopen(now time.Time, j *job) {
 	l.setNodes(now, j)
 	l.announce(j)
 	l.broadcast(j, protocol.Reopened)
-	l.trackOpen(now, j)
+	j.opened, j.isTracked = now, false
+	l.noteOpen(j)
 }
 
 // correct tells a node that has sent a void end of a job what has replaced it.

@@ -58,7 +58,7 @@ func (e *Engine) discardUntrusted(ctx context.Context, j *job) error {
 	}
 
 	e.loop.Do(ctx, func(time.Time) { j.arrivals = &ledger.Batch{} })
-	stored, err := e.Ledgers.Load(ctx, id)
+	stored, err := e.Ledgers.Load(ctx, &e.Cluster.Seen, id)
 	reloaded := false
 	e.loop.Do(ctx, func(now time.Time) {
 		arrivals := j.arrivals
@@ -102,11 +102,12 @@ func (l *loop) reload(now time.Time, old *job, records ledger.Batch) {
 	scratch := old.scratch // the running tasks write to it
 	old.scratch = nil
 	l.remove(id)
-	l.loadJob(now, id, old.plan.Manifest, records, false) // it takes the old one's place, so the loop has room
+	l.loadJob(now, id, old.plan.Manifest, records, forMessage) // it takes the old one's place, so the loop has room
 
 	j := l.jobs[id]
 	l.freeScratch(j)
 	j.scratch = scratch
+	j.hasRow = old.hasRow && !j.archived
 	j.awaitsCommit = old.awaitsCommit
 	j.unwritten = slices.Concat(old.unwritten, j.unwritten)
 }

@@ -72,7 +72,7 @@ func TestReopenedJobDiscardsTheResultsOfACompromisedMember(t *testing.T) {
 		m.Items = 1 // so that the job merges
 		m.Mode = protocol.Provenance
 		job := jobtest.JobID(1)
-		must(t, n.load(job, &m, n.id))
+		must(t, n.load(job, &m, n.id, forMessage))
 		storing, stolen := n.addPeer(protocol.RoleStore), n.addPeer(protocol.RoleWork)
 		failure := stolen.done(t, job, protocol.Key{})
 		failure.Facts = []protocol.Signed{storing.fact(t, protocol.Fact{Job: job, Kind: protocol.Failed, Verdict: &protocol.Verdict{}})}
@@ -80,7 +80,7 @@ func TestReopenedJobDiscardsTheResultsOfACompromisedMember(t *testing.T) {
 
 		n.mesh.Revoke(stolen.Index, true)
 		n.inLoop(t, func(_ time.Time, l *loop) { l.remove(job) })
-		must(t, n.load(job, &m, n.id)) // as from the archive
+		must(t, n.load(job, &m, n.id, forMessage)) // as from the archive
 		time.Sleep(2 * revokedEvery)
 		if st := n.State(t.Context(), job); !st.Voidable || n.receipts(t, job) != 1 {
 			t.Fatalf("the job is %s, with %d receipts; want a failure that has kept its receipt", st.State, n.receipts(t, job))

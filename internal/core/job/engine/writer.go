@@ -3,6 +3,7 @@ package engine
 import (
 	"errors"
 
+	"github.com/meshnode/meshnode/internal/core/job/catalog"
 	"github.com/meshnode/meshnode/internal/core/job/ledger"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage"
@@ -28,7 +29,7 @@ func (w *ledgerWriter) write(j *job, b ledger.Batch) {
 		return
 	}
 	w.unarchive(j) // first, so that a crash cannot leave a stale summary
-	if len(j.unwritten) > 0 || !w.Ledgers.Write(records...) {
+	if len(j.unwritten) > 0 || !w.Ledgers.Write(j.plan.Job, records...) {
 		j.unwritten = append(j.unwritten, records...)
 		w.unwritten = true
 	}
@@ -41,7 +42,7 @@ func (w *ledgerWriter) retry(jobs map[protocol.CID]*job) {
 	}
 	w.unwritten = false
 	for _, j := range jobs {
-		for len(j.unwritten) > 0 && w.Ledgers.Write(j.unwritten[0]) {
+		for len(j.unwritten) > 0 && w.Ledgers.Write(j.plan.Job, j.unwritten[0]) {
 			j.unwritten = j.unwritten[1:]
 		}
 		if len(j.unwritten) > 0 {
@@ -55,17 +56,28 @@ func (w *ledgerWriter) durable(j *job, kind protocol.FactKind) bool {
 	return w.Ledgers.WriteAny(j.plan.Job, j.plan.Ledger.Stated(kind))
 }
 
-// archiveJob stores the summary of an ended job whose ledger is on disk, and reports whether it did.
-func (w *ledgerWriter) archiveJob(j *job) bool {
-	if j.archived || len(j.unwritten) > 0 {
-		return j.archived
+// archiveEnded stores the summaries of the ended jobs that have none, and whose ledgers are on disk.
+func (w *ledgerWriter) archiveEnded(jobs map[protocol.CID]*job) {
+	var entries []catalog.Entry
+	for _, j := range jobs {
+		if j.ended && !j.archived && len(j.unwritten) == 0 {
+			entries = append(entries, w.entryOf(j))
+		}
 	}
-	err := w.archive.Put(j.summary(), j.coordinator.History())
-	if err != nil && !errors.Is(err, storage.ErrFull) {
-		w.Logger.Warn("failed to archive an ended job", "error", err)
+	if len(entries) == 0 {
+		return
 	}
-	j.archived = err == nil
-	return j.archived
+
+	if err := w.catalog.Put(entries...); err != nil {
+		if !errors.Is(err, storage.ErrFull) {
+			w.Logger.Warn("failed to archive ended jobs", "error", err)
+		}
+		return
+	}
+	for _, e := range entries {
+		jobs[e.Job].archived = true
+		jobs[e.Job].hasRow = false
+	}
 }
 
 func (w *ledgerWriter) unarchive(j *job) {
@@ -73,7 +85,7 @@ func (w *ledgerWriter) unarchive(j *job) {
 		return
 	}
 	j.archived = false
-	if err := w.archive.Remove(j.plan.Job); err != nil {
+	if err := w.catalog.Retract(j.plan.Job, j.plan.Manifest.KeepUntil); err != nil {
 		w.Logger.Warn("failed to remove an outdated summary", "job", j.plan.Job, "error", err)
 	}
 }

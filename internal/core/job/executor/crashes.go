@@ -28,7 +28,7 @@ func RecordCrash(e *crash.Evidence, dir string, c *cluster.Cluster, ledgers *led
 		if err != nil {
 			return fmt.Errorf("recording a crash of job %s: %w", r.Job, err)
 		}
-		ledgers.Write(ledger.FactRecord(r.Job, fact.Signed)) // it logs a failure
+		ledgers.Write(r.Job, ledger.FactRecord(r.Job, fact.Signed)) // it logs a failure
 	}
 	return nil
 }

@@ -40,6 +40,12 @@ func (s *Service) Mark(plan *scheduler.Plan, nodes []scheduler.Node) []scheduler
 	return marked
 }
 
+// IsSpreading reports whether a node that could run a job has yet to confirm its key. The receiver may be nil as for Mark.
+func (s *Service) IsSpreading(plan *scheduler.Plan, nodes []scheduler.Node) bool {
+	awaitsKey := func(n scheduler.Node) bool { return n.LacksKey && isWorker(&n, plan.Manifest) }
+	return slices.ContainsFunc(s.Mark(plan, nodes), awaitsKey)
+}
+
 // delivery is a request that is due.
 type delivery struct {
 	to      scheduler.Node

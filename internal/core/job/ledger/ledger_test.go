@@ -7,7 +7,6 @@ import (
 	"maps"
 	"slices"
 	"testing"
-	"time"
 
 	"github.com/meshnode/meshnode/internal/core/job/jobtest"
 	"github.com/meshnode/meshnode/internal/core/net/mesh/meshtest"
@@ -25,7 +24,7 @@ func openStore(t *testing.T) *Store {
 
 func write(t *testing.T, s *Store, records ...storage.Pair) {
 	t.Helper()
-	if !s.Write(records...) {
+	if !s.Write(jobtest.JobID(1), records...) {
 		t.Fatal("the write failed")
 	}
 }
@@ -40,7 +39,7 @@ func TestLoadKeepsValidRecordsOfDamagedLedger(t *testing.T) {
 		FactRecord(job, jobtest.Fact(t, key, protocol.Fact{Job: job, Kind: protocol.Committed, Copies: 1})),
 		FactRecord(job, protocol.Signed{Body: []byte("not a fact")}),
 		storage.Pair{Key: recordKey(job, factKind, []byte("noise")), Value: []byte("noise")})
-	b, err := s.Load(t.Context(), job)
+	b, err := s.Load(t.Context(), nil, job)
 	jobtest.Must(t, err)
 	if len(b.Receipts) != 1 || !bytes.Equal(b.Receipts[0].Signed.Body, good.Body) {
 		t.Errorf("got %d receipts, want the valid one", len(b.Receipts))
@@ -70,7 +69,7 @@ func TestSubsetsOfOneReportAreAllKept(t *testing.T) {
 		}
 		write(t, s, ReceiptRecords(job, list)...)
 	}
-	b, err := s.Load(t.Context(), job)
+	b, err := s.Load(t.Context(), nil, job)
 	jobtest.Must(t, err)
 	for _, r := range b.Receipts {
 		got[r.Body.Task.Index] = true
@@ -99,34 +98,6 @@ func TestDeleteRemovesOnlyOneJob(t *testing.T) {
 	}
 }
 
-func TestArchiveSurvivesReopening(t *testing.T) {
-	store, job, created := openStore(t).store, jobtest.JobID(1), time.Unix(1000, 0)
-	reopen := func() *Archive {
-		a, err := OpenArchive(store)
-		jobtest.Must(t, err)
-		return a
-	}
-	summary := &Summary{State: protocol.JobState{Job: job, State: protocol.StateCancelled, Wanted: 3, Region: "a"},
-		End: protocol.Cancelled, Created: created, KeepUntil: created.Add(time.Hour)}
-	jobtest.Must(t, reopen().Put(summary, []protocol.Event{{Kind: protocol.EventLost, Text: "why"}}))
-	jobtest.Must(t, store.PutMeta(summaryPrefix+jobtest.JobID(2).String(), []byte("damaged")))
-
-	a := reopen()
-	if all := a.Entries(); len(all) != 1 || all[0].Job != job || !all[0].Started.Equal(created) ||
-		!all[0].KeepUntil.Equal(summary.KeepUntil) || all[0].Copies != 3 || all[0].Region != "a" {
-		t.Errorf("got the entries %+v", all)
-	}
-	if s, history := a.Summary(job), a.History(job); s == nil || s.End != protocol.Cancelled || len(history) != 1 || history[0].Text != "why" {
-		t.Errorf("got the summary %+v and the history %+v", s, history)
-	}
-	jobtest.Must(t, a.Remove(job))
-	for _, a := range []*Archive{a, reopen()} {
-		if len(a.Entries()) != 0 || a.Summary(job) != nil || a.History(job) != nil {
-			t.Error("a removed job is still in the archive")
-		}
-	}
-}
-
 func TestPruneDeletesOnlyDroppedRuns(t *testing.T) {
 	s, job := openStore(t), jobtest.JobID(1)
 	key, _ := meshtest.NewKey(t)
@@ -144,7 +115,7 @@ func TestPruneDeletesOnlyDroppedRuns(t *testing.T) {
 		write(t, s, FactRecord(job, jobtest.Fact(t, key, f)))
 	}
 	jobtest.Must(t, s.Prune(t.Context(), job, protocol.PastRuns{Before: 2}))
-	b, err := s.Load(t.Context(), job)
+	b, err := s.Load(t.Context(), nil, job)
 	jobtest.Must(t, err)
 	if len(b.Receipts) != 1 || b.Receipts[0].Body.Task.Index != 2 || len(b.Facts) != 4 {
 		t.Errorf("got %d receipts and %d facts, want the commit and the records of run 2", len(b.Receipts), len(b.Facts))

@@ -1,8 +1,8 @@
 // Package ledger keeps the records of jobs on a node's disk.
 //
-// A job's ledger is its signed receipts and facts; [Store] reads and writes them. An [Archive]
-// caches a summary of each ended job, so that such a job needs no state in memory. All methods are
-// safe for concurrent use.
+// A job's ledger is its signed receipts and facts; [Store] reads and writes them. Every write marks its job as
+// changed, until package catalog has described the job again. A node that starts loads only the marked jobs. All
+// methods are safe for concurrent use.
 package ledger
 
 import (
@@ -11,6 +11,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"strings"
 
 	"github.com/meshnode/meshnode/protocol"
@@ -21,6 +22,7 @@ import (
 const (
 	ledgerPrefix   = "ledger/"
 	releasedPrefix = "released/"
+	changedPrefix  = "changed/"
 )
 
 // The kinds of records in a ledger.
@@ -71,9 +73,14 @@ func ReceiptRecords(job protocol.CID, list []Receipt) []storage.Pair {
 	return out
 }
 
-// Write stores all of the records or none, and reports which.
-func (s *Store) Write(records ...storage.Pair) bool {
-	err := s.store.PutMetas(records)
+// ChangeMark returns the record that marks a job as changed.
+func ChangeMark(job protocol.CID) storage.Pair {
+	return storage.Pair{Key: changedPrefix + job.String()}
+}
+
+// Write stores all of a job's records or none, and reports which.
+func (s *Store) Write(job protocol.CID, records ...storage.Pair) bool {
+	err := s.store.PutMetas(append(slices.Clip(records), ChangeMark(job)))
 	if err != nil && !errors.Is(err, storage.ErrFull) { // the engine logs a full disk once
 		s.log.Error("failed to write a ledger", "error", err)
 	}
@@ -87,7 +94,7 @@ func (s *Store) WriteAny(job protocol.CID, facts []protocol.Signed) bool {
 			return true
 		}
 	}
-	return len(facts) > 0 && s.Write(FactRecord(job, facts[0]))
+	return len(facts) > 0 && s.Write(job, FactRecord(job, facts[0]))
 }
 
 // scan calls one of two functions with each record of a ledger that decodes.
@@ -119,8 +126,8 @@ func (s *Store) Read(ctx context.Context, job protocol.CID) (Batch, error) {
 	return b, err
 }
 
-// Load returns the records of a job's ledger whose signatures are valid.
-func (s *Store) Load(ctx context.Context, job protocol.CID) (Batch, error) {
+// Load returns the records of a job's ledger whose signatures are valid. Seen may be nil.
+func (s *Store) Load(ctx context.Context, seen *protocol.Seen, job protocol.CID) (Batch, error) {
 	d := &protocol.Done{Job: job}
 	err := s.scan(ctx, job,
 		func(r protocol.Receipts) { d.Receipts = append(d.Receipts, r...) },
@@ -128,7 +135,7 @@ func (s *Store) Load(ctx context.Context, job protocol.CID) (Batch, error) {
 	if err != nil {
 		return Batch{}, fmt.Errorf("reading the ledger of job %s: %w", job, err)
 	}
-	b, err := Verify(nil, d)
+	b, err := Verify(seen, d)
 	if err != nil {
 		s.log.Error("a ledger on disk is damaged; keeping its valid records", "job", job, "error", err)
 		b = verifyEach(d)
@@ -154,11 +161,16 @@ func (s *Store) Receipts(ctx context.Context, job protocol.CID) map[protocol.CID
 }
 
 // Jobs returns the jobs that have any record on disk.
-func (s *Store) Jobs() ([]protocol.CID, error) {
+func (s *Store) Jobs() ([]protocol.CID, error) { return s.jobsUnder(ledgerPrefix) }
+
+// Changed returns the jobs that are marked as changed.
+func (s *Store) Changed() ([]protocol.CID, error) { return s.jobsUnder(changedPrefix) }
+
+func (s *Store) jobsUnder(prefix string) ([]protocol.CID, error) {
 	var out []protocol.CID
 	last := ""
-	err := s.store.ListMeta(ledgerPrefix, func(key string, _ []byte) error {
-		text, _, _ := strings.Cut(strings.TrimPrefix(key, ledgerPrefix), "/")
+	err := s.store.ListMeta(prefix, func(key string, _ []byte) error {
+		text, _, _ := strings.Cut(strings.TrimPrefix(key, prefix), "/")
 		if text == last { // the keys of a job are adjacent
 			return nil
 		}
@@ -173,11 +185,15 @@ func (s *Store) Jobs() ([]protocol.CID, error) {
 
 // Delete removes a job's ledger.
 func (s *Store) Delete(job protocol.CID) error {
-	err := s.store.ListMeta(jobPrefix(job), func(key string, _ []byte) error { return s.store.DeleteMeta(key) })
+	keys := []string{releasedPrefix + job.String(), ChangeMark(job).Key}
+	err := s.store.ListMeta(jobPrefix(job), func(key string, _ []byte) error {
+		keys = append(keys, key)
+		return nil
+	})
 	if err != nil {
 		return err
 	}
-	return s.store.DeleteMeta(releasedPrefix + job.String())
+	return s.store.UpdateMetas(keys, nil)
 }
 
 // Outcome is what the result of a job consists of.

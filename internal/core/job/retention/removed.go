@@ -35,9 +35,6 @@ func (p *Policy) applyRemovals(ctx context.Context, jobs, leasing []protocol.CID
 		}
 	}
 	for _, job := range jobs {
-		if e, isArchived := p.Archived(job); isArchived && !e.IsEmptied && p.Cluster.IsLocal(e.Region) {
-			continue // most jobs, whose summaries need not be read
-		}
 		_, leased := slices.BinarySearch(leasing, job)
 		s := p.Summary(ctx, job)
 		onlyLeased := s == nil && leased

@@ -24,8 +24,8 @@ import (
 // Engine gives access to the jobs of a node; see engine.Engine.
 type Engine interface {
 	IDs() ([]protocol.CID, error)
+	Bulky() ([]protocol.CID, error)
 	Summary(ctx context.Context, job protocol.CID) *ledger.Summary
-	Archived(job protocol.CID) (ledger.Entry, bool)
 	SyncLedger(ctx context.Context, job protocol.CID)
 	ApplyRemoval(ctx context.Context, job protocol.CID, fact protocol.Signed) error
 }
@@ -51,11 +51,7 @@ func (p *Policy) manifest(ctx context.Context, job protocol.CID) *protocol.Manif
 	if err != nil {
 		return nil
 	}
-	open := p.Cluster.Seen.OpenManifest
-	if _, isArchived := p.Archived(job); isArchived { // it was verified when the job was loaded
-		open = protocol.ReadManifest
-	}
-	m, err := open(doc)
+	m, err := p.Cluster.Seen.OpenManifest(doc)
 	if err != nil {
 		return nil
 	}

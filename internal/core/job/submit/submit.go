@@ -135,6 +135,11 @@ type unconfirmedError struct{ error }
 
 func (e unconfirmedError) Unwrap() error { return e.error }
 
+// fullError reports that all coordinators have refused a job for lack of room.
+type fullError struct{ why string }
+
+func (e fullError) Error() string { return "the job was not accepted: " + e.why }
+
 // deliver checks that a new job can run, and commits it.
 func (s *Service) deliver(ctx context.Context, m *protocol.Manifest, doc []byte) (protocol.CID, error) {
 	if m.Policy.WaitForNode {
@@ -163,6 +168,7 @@ func (s *Service) handOver(ctx context.Context, m *protocol.Manifest, doc []byte
 		switch {
 		case errors.Is(err, api.ErrNoCapableNode):
 			err = s.Cluster.ExplainBuilds(err, funcsOf(m))
+		case errors.As(err, new(fullError)): // room does not return within a retry
 		case ctx.Err() == nil && attempt < maxAttempts:
 			s.Logger.Info("retrying a submission", "job", id, "error", err)
 			if lifetime.Sleep(ctx, retryDelay) {
@@ -171,7 +177,10 @@ func (s *Service) handOver(ctx context.Context, m *protocol.Manifest, doc []byte
 			err = ctx.Err()
 		}
 		if mayHaveStarted { // whatever has ended the last attempt
-			err = unconfirmedError{err}
+			return id, unconfirmedError{err}
+		}
+		if errors.As(err, new(fullError)) {
+			return "", err
 		}
 		return id, err
 	}
@@ -201,9 +210,16 @@ func commit(ctx context.Context, c *cluster.Cluster, replicas *replica.Service, 
 	defer cancel(nil)
 	q, candidates := &protocol.Submit{Manifest: doc, Sent: inline, InputCopies: inputCopies}, m.Copies+replica.MaxHoldFailures
 	h := scheduler.NewHedge(1, c.PortableCoordinators().Stewards(protocol.JobID(doc), candidates, c.Readers(m, c.Storing())), candidates)
-	var pause atomic.Int64 // that a coordinator which is behind has asked for
+	var full atomic.Pointer[fullError] // the refusal of a coordinator that has no room
+	var mayHaveAccepted atomic.Int64   // the coordinators that were asked, and have not refused in that way
+	var pause atomic.Int64             // that a coordinator which is behind has asked for
 	err = c.Wire.Drive(ctx, rpc.Hedged{Hedge: h}, func(ctx context.Context, a scheduler.Ask) (scheduler.Reply, error) {
+		mayHaveAccepted.Add(1)
 		answer, err := rpc.Ask(ctx, c.Wire, a.To, protocol.SubmitCall, q, rpc.HoldWait)
+		if answer != nil && answer.Full {
+			full.Store(&fullError{answer.Error})
+			mayHaveAccepted.Add(-1)
+		}
 		if refusal := noCapableNode(answer); refusal != nil { // the others would say the same
 			cancel(refusal)
 		}
@@ -220,6 +236,8 @@ func commit(ctx context.Context, c *cluster.Cluster, replicas *replica.Service, 
 		return context.Cause(ctx)
 	case ctx.Err() != nil:
 		return unconfirmedError{context.Cause(ctx)}
+	case full.Load() != nil && mayHaveAccepted.Load() == 0:
+		return *full.Load()
 	}
 	if h.Why() == "" { // none was left to ask
 		return errNoCoordinator(c)

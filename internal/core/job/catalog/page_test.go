@@ -1,4 +1,4 @@
-package ledger
+package catalog
 
 import (
 	"math"
@@ -11,11 +11,11 @@ import (
 )
 
 func TestPageIsPartOfTheSortedList(t *testing.T) {
-	var sorted []*protocol.JobBrief
+	var sorted []protocol.JobBrief
 	for i := range 100 { // three at a time have the same start
-		sorted = append(sorted, &protocol.JobBrief{Job: protocol.CID([]byte{byte(i)}), Started: time.Unix(int64(1000-i/3), 0)})
+		sorted = append(sorted, protocol.JobBrief{Job: protocol.CID([]byte{byte(i)}), Started: time.Unix(int64(1000-i/3), 0)})
 	}
-	var shuffled []*protocol.JobBrief
+	var shuffled []protocol.JobBrief
 	for _, i := range rand.New(rand.NewPCG(1, 2)).Perm(len(sorted)) {
 		shuffled = append(shuffled, sorted[i])
 	}

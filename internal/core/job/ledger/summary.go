@@ -1,0 +1,26 @@
+package ledger
+
+import (
+	"time"
+
+	"github.com/meshnode/meshnode/protocol"
+)
+
+// Summary is what queries and repair need to know about an ended job. It is derived from the ledger,
+// so a missing summary is rebuilt by loading the job.
+type Summary struct {
+	State protocol.JobState `cbor:"1,keyasint"`
+	End   protocol.FactKind `cbor:"2,keyasint"`
+	// Outcome is nil unless the job has a result and this node has the receipts that describe it.
+	Outcome   *Outcome  `cbor:"3,keyasint,omitempty"`
+	Created   time.Time `cbor:"4,keyasint"`
+	KeepUntil time.Time `cbor:"5,keyasint"`
+	// Version is what anti-entropy compares. Summaries of older releases have none.
+	Version protocol.Digest `cbor:"10,keyasint,omitzero"`
+}
+
+// Removed reports whether the job was removed. The summary may be nil.
+func (s *Summary) Removed() bool { return s != nil && s.State.Removal != nil }
+
+// IsWhole reports whether the job's ledger on this node describes how it ended. The summary may be nil.
+func (s *Summary) IsWhole() bool { return s != nil && (s.End != protocol.Final || s.Outcome != nil) }

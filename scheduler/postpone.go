@@ -1,0 +1,199 @@
+package scheduler
+
+import (
+	"slices"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/meshnode/meshnode/protocol"
+)
+
+// This file lets a node keep most of a long queue on its disk. The node asks each coordinator what it needs, postpones
+// those whose turn has not come, and drops the coordinators of jobs on which no node works.
+
+// Need is what keeps an open job from ending.
+type Need uint8
+
+// The needs.
+const (
+	// NeedsRoom means that a task could start if a node had room. So could a task of any job with the same requirements.
+	NeedsRoom Need = iota
+	// NeedsTime means that nodes are working on the job.
+	NeedsTime
+	// NeedsOthers means that another node is in charge, or that the job awaits its commit or the copies of its result.
+	NeedsOthers
+	// NeedsChange means that the job has an Obstacle.
+	NeedsChange
+)
+
+// Obstacle is a reason of a job's own for which it cannot start.
+type Obstacle struct {
+	Until time.Time      // when the job should be tried again, by the mesh's clock; may be zero
+	After []protocol.CID // the jobs that must end first
+}
+
+// retryStuckAfter is when a job should be tried again whose obstacle has no known end.
+const retryStuckAfter = time.Minute
+
+// postponedWait is why a job waits that is behind others in its coordinator's queue.
+var postponedWait = wait{"queued behind earlier or more urgent jobs with the same requirements", protocol.CauseOther}
+
+// Need returns what the job needs as of the last Tick, and with NeedsChange its obstacle. A passive coordinator has
+// only the obstacles that follow from the ledger.
+func (s *Steward) Need(now time.Time) (Need, Obstacle) {
+	switch {
+	case s.plan.complete(), s.plan.Ledger.Fact(protocol.Committed) == nil:
+		return NeedsOthers, Obstacle{}
+	case !s.claims.empty(), s.isPacing(now), s.role.acting && s.mustEnd(now):
+		return NeedsTime, Obstacle{}
+	}
+
+	if o := (Obstacle{Until: s.controller.idleUntil(now), After: s.plan.After.Pending()}); !o.Until.IsZero() || len(o.After) > 0 {
+		return NeedsChange, o
+	}
+	if !s.role.acting {
+		return NeedsOthers, Obstacle{}
+	}
+	if until := s.stuckUntil(now); !until.IsZero() {
+		return NeedsChange, Obstacle{Until: s.clock.at(until)}
+	}
+	return NeedsRoom, Obstacle{}
+}
+
+// isPacing reports whether the job waits between two tasks; see protocol.Policy.Delay. Only this coordinator knows for
+// how long.
+func (s *Steward) isPacing(now time.Time) bool {
+	return now.Sub(s.offers.lastAward) < s.plan.Manifest.Policy.Delay
+}
+
+// Idle reports whether no node works on the job, as far as this one knows. A new coordinator could then take this
+// one's place without a loss.
+func (s *Steward) Idle() bool {
+	isUnderway := s.plan.complete() || s.plan.Ledger.Fact(protocol.Committed) == nil
+	return !isUnderway && s.claims.empty() && !s.placer.backlog().awaitsBids
+}
+
+// mustEnd reports whether the job has only its end before it, for which it needs no room for programs.
+func (s *Steward) mustEnd(now time.Time) bool {
+	until := s.plan.Manifest.RunUntil
+	isOverdue := !until.IsZero() && s.clock.at(now).After(until)
+	if isOverdue || s.plan.Ledger.Fact(protocol.Stopped) != nil {
+		return true
+	}
+	if s.plan.Done() == 0 {
+		return false
+	}
+	next := s.plan.Ready(1, s.plan.closed)
+	return len(next) == 0 || len(s.plan.Manifest.Stages[next[0].Stage].Steps) == 0
+}
+
+// stuckUntil returns when the job should be tried again, if it waits although another with its requirements would not.
+// Otherwise it returns the zero time.
+func (s *Steward) stuckUntil(now time.Time) time.Time {
+	if s.postponed || s.placer.backlog().hasTickets {
+		return time.Time{}
+	}
+
+	switch {
+	case s.waiting.cause == protocol.CauseOther:
+		return s.retries.nextAttempt(now, now.Add(retryStuckAfter))
+	case s.waiting.cause == protocol.CauseAway:
+	case s.isShunned():
+		return now.Add(retryStuckAfter)
+	}
+	return time.Time{}
+}
+
+// isShunned reports whether some nodes meet the job's requirements, but none of them will run this very job.
+func (s *Steward) isShunned() bool {
+	mayBe := len(s.retries.unavailable) > 0 || len(s.plan.votes.distrusted) > 0 || s.plan.Manifest.Secrets.KeyFollows()
+	if !mayBe {
+		return false
+	}
+	next := s.plan.Ready(1, s.plan.closed)
+	if len(next) == 0 {
+		return false
+	}
+
+	needs, isShunned := NeedsOf(s.plan.Manifest, next[0].Stage), false
+	for _, n := range s.cluster.live {
+		declines := s.retries.unavailable[n.ID] && s.backoffs.refused[n.ID] != ""
+		shuns := declines || n.LacksKey || s.plan.votes.distrusted[n.ID]
+		n.LacksKey = false
+		if n.Can(needs) != "" {
+			continue
+		}
+		if !shuns {
+			return false
+		}
+		isShunned = true
+	}
+	return isShunned
+}
+
+// nextAttempt returns when the next attempt of a failed task is due, or otherwise if none is waiting for its time.
+func (r *retries) nextAttempt(now, otherwise time.Time) (soonest time.Time) {
+	for _, at := range r.attempts {
+		if at.After(now) && (soonest.IsZero() || at.Before(soonest)) {
+			soonest = at
+		}
+	}
+	if soonest.IsZero() {
+		return otherwise
+	}
+	return soonest
+}
+
+// SetPostponed sets whether the job must leave free room to others. It then makes no offers and returns its tickets,
+// but may still end.
+func (s *Steward) SetPostponed(postponed bool) {
+	s.postponed = postponed
+	s.restsUntil = time.Time{}
+	if !postponed && s.waiting == postponedWait {
+		s.waiting = wait{}
+	}
+}
+
+// Resume is like Begin for a job that has waited on this node's disk. The caller must know that no node works on it, and
+// that none has a record that the disk lacks. It must call Resume before it adds the job's records.
+func (s *Steward) Resume(now time.Time) []Effect {
+	out := s.updateRole(now)
+	s.role.skipTakeover(now)
+	s.absence.begun = now
+	return out
+}
+
+// SetVouched sets the function that returns when a node last sent a heartbeat with protocol.Ping.Vouches, or the zero
+// time. Such a heartbeat keeps this coordinator from taking over while the job has no claims.
+func (s *Steward) SetVouched(last func(peer.ID) time.Time) { s.role.vouched = last }
+
+// IsLeftToLeader reports whether a coordinator that ranks before this one vouches for the job, and has not loaded it.
+func (s *Steward) IsLeftToLeader(now time.Time) bool {
+	r := &s.role
+	ahead := r.coordinators[:max(0, slices.Index(r.coordinators, r.node))]
+	vouches := func(id peer.ID) bool { return r.vouched != nil && now.Sub(r.vouched(id)) < protocol.RankWait }
+	lists := func(id peer.ID) bool { return now.Sub(r.lastHeard(id)) < protocol.RankWait }
+	return !r.acting && slices.ContainsFunc(ahead, vouches) && !slices.ContainsFunc(ahead, lists)
+}
+
+// noteIdle must precede every event that may add a claim.
+func (s *Steward) noteIdle(now time.Time) {
+	if s.claims.empty() {
+		s.role.idle = now
+	}
+}
+
+// DescribeParked adds why the job waits to a state from Plan.State. It is for a job that has no coordinator in memory,
+// and is behind others unless it has an obstacle at the given time.
+func (p *Plan) DescribeParked(at time.Time, st *protocol.JobState) {
+	why := postponedWait
+	if begin := p.Manifest.Schedule.Begin; at.Before(begin) {
+		st.Schedule.Next = begin
+		why = waitUntil(begin)
+	}
+	if len(p.After.pending) > 0 {
+		_, why = p.After.decide(p.Job)
+	}
+	st.Waiting, st.Cause = why.text, why.cause
+}
