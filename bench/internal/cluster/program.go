@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net/http"
 	"os"
 	"os/exec"
 	"strconv"
@@ -23,6 +24,8 @@ type Program struct {
 	Name string
 	// Config is shared by all nodes. The cluster sets Dir, Join, Slots and Listen.
 	Config node.Config
+	// Routes, if set, adds routes to the socket of each copy, which a member's client can then call.
+	Routes func(*http.ServeMux)
 }
 
 // Serve must be called early in main. In a copy that a cluster started, it runs a node until the
@@ -60,7 +63,11 @@ func (p *Program) serve(home, token, slots string) error {
 	if err != nil {
 		return err
 	}
-	server, err := nodeapi.Listen(n, home, nil) // listens before other nodes see this one
+	var more []func(*http.ServeMux)
+	if p.Routes != nil {
+		more = append(more, p.Routes)
+	}
+	server, err := nodeapi.Listen(n, home, nil, more...) // listens before other nodes see this one
 	if err != nil {
 		return err
 	}

@@ -1,7 +1,10 @@
 package cluster
 
 import (
+	"errors"
 	"fmt"
+	"io/fs"
+	"path/filepath"
 	"syscall"
 	"time"
 
@@ -38,6 +41,23 @@ func CPUSeconds(pid int) float64 {
 func PeakRSS(pid int) int64 {
 	_, peak := proc.RSS(pid)
 	return peak
+}
+
+// DiskUsage returns the bytes that a directory takes on its disk, as du(1) does. A node may be running in it.
+func DiskUsage(dir string) (used int64, err error) {
+	const blockSize = 512 // the unit of Stat_t.Blocks
+	err = filepath.WalkDir(dir, func(path string, _ fs.DirEntry, err error) error {
+		var stat syscall.Stat_t
+		if err == nil {
+			err = syscall.Lstat(path, &stat)
+		}
+		if path != dir && errors.Is(err, fs.ErrNotExist) { // the node has just deleted it
+			return nil
+		}
+		used += stat.Blocks * blockSize
+		return err
+	})
+	return used, err
 }
 
 // MemberCPUSeconds returns the CPU time that the members' current processes have used.

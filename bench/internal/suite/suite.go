@@ -167,7 +167,7 @@ func (s *Suite) measure(ctx context.Context, _ Options, stderr io.Writer) (trial
 	for _, steps := range s.Plan(s.Options, s.cases) {
 		meshes := &shared{meshes: map[any]*cluster.Cluster{}}
 		for _, step := range steps {
-			t := &Trial{Options: s.Options, Case: step.Case.Name, Run: step.Run, ctx: ctx, root: root, shared: meshes}
+			t := &Trial{Options: s.Options, Case: step.Case.Name, Run: step.Run, ctx: ctx, root: root, shared: meshes, stderr: stderr}
 			err = t.run(step.Case.Run)
 			if ctx.Err() != nil {
 				err = errors.New("interrupted")

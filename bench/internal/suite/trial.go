@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -31,6 +32,7 @@ type Trial struct {
 	ctx      context.Context // as in testing.T, so that every method obeys the timeout
 	root     string          // the directory of the whole run
 	shared   *shared
+	stderr   io.Writer
 	cleanups []func() error
 	mu       sync.Mutex // guards Problem
 }
@@ -77,6 +79,11 @@ func (t *Trial) Must(err error) {
 
 // Fatalf ends the trial with a problem.
 func (t *Trial) Fatalf(format string, args ...any) { t.Must(fmt.Errorf(format, args...)) }
+
+// Logf prints the progress of a long trial.
+func (t *Trial) Logf(format string, args ...any) {
+	fmt.Fprintf(t.stderr, "%s %s: %s\n", time.Now().Format(time.TimeOnly), t.Case, fmt.Sprintf(format, args...))
+}
 
 // Cleanup registers a function to call after the trial, before those that were registered earlier.
 func (t *Trial) Cleanup(f func() error) { t.cleanups = append(t.cleanups, f) }

@@ -141,13 +141,15 @@ func (t *trial) measureCatchUp(m *oldMesh) float64 {
 }
 
 func (t *trial) awaitQuiet(m *oldMesh) {
-	for {
-		before := cpuSeconds(m.live...)
-		t.Sleep(quietTime)
-		if cpuSeconds(m.live...)-before < quietShare*quietTime.Seconds() {
-			return
-		}
+	for !t.staysQuiet(func() float64 { return cpuSeconds(m.live...) }, quietShare) {
 	}
+}
+
+// staysQuiet waits for quietTime, and reports whether a count of CPU seconds grew by less than a share of a core.
+func (t *trial) staysQuiet(cpu func() float64, share float64) bool {
+	before := cpu()
+	t.Sleep(quietTime)
+	return cpu()-before < share*quietTime.Seconds()
 }
 
 func cpuSeconds(members ...*cluster.Member) (sum float64) {

@@ -16,6 +16,7 @@ import (
 
 func TestMain(m *testing.M) {
 	node.ServeChild()
+	newGate().program().Serve()
 	os.Exit(m.Run())
 }
 
@@ -69,6 +70,12 @@ func TestSmoke(t *testing.T) {
 	t.Run("age", func(t *testing.T) {
 		r := smoke(t, "age", "--history", "100", "--idle", "1s")
 		between(t, r, "a new node, large against small", 0.1, 100)
+	})
+	t.Run("backlog", func(t *testing.T) {
+		r := smoke(t, "backlog", "--calls", "100", "--idle", "1s")
+		between(t, r, "work off: messages of a call", 1, 1000)
+		between(t, r, "ended: restart, that node", 0.01, 60)
+		between(t, r, "ended: disk, node 2", 0.01, 1024)
 	})
 	t.Run("churn", func(t *testing.T) {
 		r := smoke(t, "churn", "--nodes", "5", "--churn", "6s", "--every", "2s")

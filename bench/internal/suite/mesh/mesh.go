@@ -2,7 +2,7 @@
 // detects failures. It uses both in-process nodes and meshnode processes, which it kills, stops,
 // overloads and disconnects.
 //
-// Trials run one at a time, each on a new mesh. Only the cases churn and age use several goroutines.
+// Trials run one at a time, each on a new mesh. Only the cases churn, age and backlog use several goroutines.
 package mesh
 
 import (
@@ -29,6 +29,7 @@ do not disturb the measurement. Only churn reads views as it runs, one at a time
 Examples:
   go run ./bench mesh --cases converge,detect
   go run ./bench mesh --cases age --settle 2m --idle 11m
+  go run ./bench mesh --cases backlog --calls 1000000
   go run ./bench mesh --cases busy --busy 1m
   go build -o meshnode ./cmd/meshnode && go build -o meshbench ./bench
   sudo ./meshbench mesh --bin ./meshnode --net namespaces --cases idle,heal --check
@@ -75,6 +76,8 @@ func scenarios(victims int) []scenario {
 			nodes: 20, minNodes: 3, measure: busy},
 		{name: "queue", about: "3 busy processes and --jobs that wait: their cost, and the order in which they start",
 			nodes: 3, minNodes: 1, measure: queue},
+		{name: "backlog", about: "3 embedded nodes with --calls durable calls that wait and then end: CPU, heap, disk and restarts",
+			nodes: 3, minNodes: 2, measure: backlog},
 		{name: "age", about: "3 processes with --history ended jobs, and with a tenth and none: idle cost, a restart and a new node",
 			nodes: 3, minNodes: 2, measure: age},
 		{name: "churn", about: "50 processes for --churn: every 5 s one is killed and one started, while jobs run",
@@ -88,7 +91,7 @@ func scenarios(victims int) []scenario {
 
 // options holds the flags beyond the common ones.
 type options struct {
-	size, victims, jobs, history                            int
+	size, victims, jobs, calls, history                     int
 	settle, pause, idle, busy, churn, overload, every, away time.Duration
 	net                                                     string
 }
@@ -111,7 +114,10 @@ type report struct {
 }
 
 // Main runs the suite with the given flags and exits.
-func Main(args []string) { newSuite(cluster.CheckNamespaces).Main(args) }
+func Main(args []string) {
+	newGate().program().Serve()
+	newSuite(cluster.CheckNamespaces).Main(args)
+}
 
 func newSuite(checkNamespaces func() error) *suite.Suite {
 	const positive = time.Nanosecond
@@ -119,6 +125,7 @@ func newSuite(checkNamespaces func() error) *suite.Suite {
 	s.Count(&o.size, "nodes", 0, 0, suite.Unlimited, "number of nodes (default: depends on the case)")
 	s.Count(&o.victims, "victims", 3, 1, 100, "nodes that detect kills, and nodes that it stops, one at a time")
 	s.Count(&o.jobs, "jobs", 2000, 100, 9000, "jobs that wait in the case queue")
+	s.Count(&o.calls, "calls", 100_000, 1, 10_000_000, "calls that wait in the case backlog, whose targets are for the default")
 	s.Count(&o.history, "history", 10_000, 10, 100_000, "ended jobs in the case age, which has ten times as many keys")
 	s.Time(&o.settle, "settle", 10*time.Second, 0, "wait between startup and measurement")
 	s.Time(&o.pause, "pause", 7*time.Second, 0, "wait after injecting or healing a fault before querying the nodes")

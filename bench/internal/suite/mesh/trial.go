@@ -55,7 +55,11 @@ type trial struct {
 func runTrial(t *suite.Trial, o options, s scenario) {
 	t.Detail = s.nodes
 	t.Note = fmt.Sprint(s.nodes, " nodes")
-	t.Timeout(o.settle + o.idle + o.busy + o.churn + o.away + time.Duration(o.history)*historyTime + timeoutMargin)
+	timeout := o.settle + o.idle + o.busy + o.churn + o.away + time.Duration(o.history)*historyTime + timeoutMargin
+	if s.name == "backlog" {
+		timeout += o.idle + time.Duration(o.calls)*backlogTime + backlogWaits
+	}
+	t.Timeout(timeout)
 	if s.networked {
 		o.net = cluster.InNamespaces
 	}
