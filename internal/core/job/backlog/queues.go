@@ -163,11 +163,11 @@ func (qs *queues) resize(now time.Time) {
 
 // rotate ends the turns that are over, and gives free ones to the starved queues. It returns the jobs that lose seats.
 func (qs *queues) rotate(now time.Time) (unseated []*entry) {
-	for waiting := qs.starved.Len(); qs.serving.Len() >= maxSeats; waiting-- {
+	for waiting := qs.starved.Len(); qs.serving.Len() > 0; {
 		q := qs.serving.Front().Value.(*queue)
 		lasted := now.Sub(q.turnFrom)
 		yieldsToNew := qs.serving.Len() > maxSeats && lasted >= shortTurn
-		yieldsToStarved := waiting > 0 && lasted >= longTurn
+		yieldsToStarved := waiting > maxSeats-qs.serving.Len() && lasted >= longTurn
 		if !yieldsToNew && !yieldsToStarved {
 			break
 		}

@@ -124,6 +124,8 @@ func (c oneScript) Scripts(context.Context) map[protocol.CID]*protocol.Manifest 
 	return map[protocol.CID]*protocol.Manifest{jobtest.JobID(1): c.m}
 }
 
+func (oneScript) RenewedInputs(context.Context, []protocol.CID) {}
+
 func TestInputsOfOldScriptStayLeased(t *testing.T) {
 	clustertest.Run(t, func(t *testing.T) {
 		nodes := map[int]*replicatest.Node{}
