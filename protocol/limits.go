@@ -153,8 +153,9 @@ const (
 	DoneFlush = 20 * time.Millisecond
 	// AckEvery is how long a coordinator batches acknowledgments.
 	AckEvery = 100 * time.Millisecond
-	// AgingStep is the head start per level of priority. A task of priority 3 queues as if it had
-	// arrived three steps earlier, so no task starves.
+	// AgingStep is the head start that releases before 0.6.0 give a task for each level of its priority.
+	//
+	// Deprecated: Priority is strict.
 	AgingStep = 10 * time.Second
 	// RunFor is the default limit on a job's run time, and KeepFor is how long its result is
 	// retained after that.

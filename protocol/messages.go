@@ -47,8 +47,8 @@ type Turn struct {
 	// Transfer is how much longer the data of one task would travel if another node ran it. A task
 	// cannot be stolen before it has been queued for that long.
 	Transfer time.Duration `cbor:"15,keyasint,omitempty"`
-	// These are set for a script; see Policy.Script, Manifest.Created and Policy.TimeLimit. In an offer of other tasks,
-	// Submitted is the time from which they count as waiting. Earlier releases leave it zero there.
+	// These are set for a script; see Policy.Script and Policy.TimeLimit. Submitted is the time from which the tasks
+	// count as waiting. An offer of other tasks has it too, unless it comes from an earlier release.
 	Script    bool          `cbor:"16,keyasint,omitempty"`
 	Submitted time.Time     `cbor:"17,keyasint,omitzero"`
 	Limit     time.Duration `cbor:"18,keyasint,omitempty"`

@@ -40,12 +40,15 @@ type CallHeader struct {
 	Failed int       `cbor:"1,keyasint,omitempty"` // the earlier attempts of the call's items
 	Origin Origin    `cbor:"2,keyasint,omitzero"`
 	Held   []Holding `cbor:"3,keyasint,omitempty"` // by the call's ancestors
+	// Priority is that of the nearest job above the call. The jobs that the call submits inherit it.
+	Priority int `cbor:"4,keyasint,omitempty"`
 }
 
 // Bounded reports whether a header from a peer is within its limits.
 func (h *CallHeader) Bounded() bool {
 	heldBounded := len(h.Held) <= MaxHoldings && all(h.Held, func(x *Holding) bool { return x.Needs.Bounded() })
-	return heldBounded && h.Origin.bounded() && inRange(h.Failed, 0, MaxRetries)
+	countsBounded := inRange(h.Failed, 0, MaxRetries) && inRange(h.Priority, -MaxPriority, MaxPriority)
+	return heldBounded && countsBounded && h.Origin.bounded()
 }
 
 // Progress is how far a running function says that it has come, in units of its own.

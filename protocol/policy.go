@@ -38,7 +38,7 @@ const (
 	FirstCome Queue = "fcfs"
 	// ShortestFirst favors tasks that are expected to be short.
 	ShortestFirst Queue = "sjf"
-	// ByPriority favors tasks with higher priority.
+	// ByPriority starts a task before all tasks of a lower priority.
 	ByPriority Queue = "priority"
 )
 
@@ -54,8 +54,9 @@ func (q Queue) known() bool { return q == "" || slices.Contains(queues, q) }
 type Policy struct {
 	Strategy Strategy `cbor:"strategy,omitempty" json:"strategy"`
 	Queue    Queue    `cbor:"queue,omitempty" json:"queue"`
-	// Priority puts a job ahead of others. Unless the job is a script, it counts only with the queue ByPriority, which
-	// it makes the default.
+	// Priority puts a job ahead of all jobs with a lower one. Unless the job is a script, it counts only with the queue
+	// ByPriority, which it makes the default. If a function submits a job with neither a Priority nor a Queue, the job
+	// gets the function's priority.
 	Priority int `cbor:"priority,omitempty" json:"priority"`
 	// Retries is the number of runs of one task that may fail because of their hosts before the job
 	// fails. The default is DefaultRetries.

@@ -136,9 +136,17 @@ func TurnOf(m *protocol.Manifest, stage int, estimate time.Duration) protocol.Tu
 		InProcess: m.Stages[stage].InProcess(), Depth: m.Origin.Depth,
 	}
 	if needs.Script {
-		t.Script, t.Submitted, t.Limit = true, m.Created, m.Policy.TimeLimit
+		t.Script, t.Submitted, t.Limit = true, earliestStart(m), m.Policy.TimeLimit
 	}
 	return t
+}
+
+// earliestStart returns the time from which a job counts as waiting: its submission, or else its start time.
+func earliestStart(m *protocol.Manifest) time.Time {
+	if m.Schedule.Begin.After(m.Created) {
+		return m.Schedule.Begin
+	}
+	return m.Created
 }
 
 // inputs returns the inputs of task k and their holders.

@@ -4,6 +4,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"github.com/libp2p/go-libp2p/core/peer"
 )
 
 // These tests concern the jobs in the queue that are no scripts. See batch_sim_test.go for scripts.
@@ -120,13 +122,34 @@ func TestUrgentJobKeepsItsSlots(t *testing.T) {
 	b.finish(14*time.Second, urgent)
 }
 
-func TestPriorityIsOnlyAHeadStart(t *testing.T) {
-	b := newBatchSim(t, 1, 1, 1)
-	b.submit(batchJob{commands: true, priority: 3, tasks: 1000, length: time.Second})
-	ordinary := b.submit(batchJob{commands: true, length: time.Second})
-	b.finish(time.Minute, ordinary)
-	if waited := ordinary.starts[0].Sub(ordinary.submitted); waited < 25*time.Second {
-		t.Errorf("a job has passed one with a head start of 30 s after %s", waited)
+// Neither a long wait nor a small share lets a job pass a more urgent one, whether or not they are scripts.
+func TestPriorityIsStrict(t *testing.T) {
+	for _, by := range []peer.ID{"ann", "bob"} {
+		for kinds := range 4 {
+			b := newBatchSim(t, 1, 2, 1)
+			b.occupy(5 * time.Minute)
+			ordinary := b.submit(batchJob{commands: kinds&1 != 0, by: by, length: time.Second})
+			b.advance(4 * time.Minute)
+			urgent := b.submit(batchJob{commands: kinds&2 != 0, priority: 1, tasks: 100, length: time.Second})
+			b.finish(3 * time.Minute)
+			b.wantOrder(urgent, ordinary)
+		}
+	}
+}
+
+func TestJobWaitsFromItsStartTime(t *testing.T) {
+	for _, commands := range []bool{false, true} {
+		b := newBatchSim(t, 1, 1, 1)
+		b.occupy(3 * time.Minute)
+		job := batchJob{commands: commands, length: 10 * time.Second}
+		delayedJob := job
+		delayedJob.schedule.Begin = b.now.Add(time.Minute)
+		delayed := b.submit(delayedJob)
+		before := b.submit(job)
+		b.advance(2 * time.Minute)
+		after := b.submit(job)
+		b.finish(2 * time.Minute)
+		b.wantOrder(before, delayed, after)
 	}
 }
 

@@ -249,12 +249,12 @@ func (a *auction) wakeUp(now time.Time, from peer.ID, b *protocol.Bid, tick func
 	return out
 }
 
-// waitingSince returns the time by which workers order the tickets of a stage that is no script's. A job starts in the
-// order of submission, and falls back by the time that its tasks have run, so that jobs take turns. It never falls back
-// by more than one task from now. Joining results costs it no turn.
+// waitingSince returns the time by which workers order the tickets of a stage that is no script's. A job begins at its
+// earliestStart, and falls back by the time that its tasks have run, so that jobs of one priority take turns. It never
+// falls back by more than one task from now. Joining results costs it no turn.
 func (a *auction) waitingSince(now time.Time, stage int) time.Time {
 	m := a.plan.Manifest
-	since := m.Created
+	since := earliestStart(m)
 	if len(m.Stages[stage].Steps) > 0 {
 		for i := range a.took {
 			since = since.Add(a.took[i].Sum())

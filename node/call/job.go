@@ -140,6 +140,7 @@ func (j *Job[Out]) Retry(ctx context.Context) (*Job[Out], error) {
 		f.call.Item = item.Bytes()
 	}
 	s := settings{tries: m.Policy.Tries, priority: m.Policy.Priority, timeout: m.Limits.Timeout, require: m.Require}
+	s.queue = protocol.ByPriority // so that it inherits no other priority
 	return submit[Out](ctx, j.host, request{name: j.name, call: f.call, settings: s, retries: f.id})
 }
 

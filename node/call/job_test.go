@@ -175,6 +175,39 @@ func TestPriority(t *testing.T) {
 	})
 }
 
+func TestChildInheritsPriority(t *testing.T) {
+	leaf := call.Define("leaf@1", func(context.Context, int) (int, error) { return 0, nil })
+	submitLeaf := func(ctx context.Context, own []int) (string, error) {
+		var options []call.Option
+		for _, p := range own {
+			options = append(options, call.Priority(p))
+		}
+		job, err := leaf.Submit(ctx, call.Node(ctx), 0, options...)
+		if err != nil {
+			return "", err
+		}
+		return job.ID, nil
+	}
+	parent := call.Define("parent@1", submitLeaf)
+	mapper := call.Define("mapper@1", func(ctx context.Context, own []int) (string, error) {
+		ids, err := parent.Map(ctx, call.Node(ctx), [][]int{own})
+		return strings.Join(ids, ""), err
+	})
+
+	simulate(t, 1, []call.Definition{leaf, parent, mapper}, func(t *testing.T, ctx context.Context, net *testnet.Net) {
+		for i, c := range []struct {
+			f    *call.Func[[]int, string]
+			own  []int
+			want int
+		}{{parent, nil, 7}, {parent, []int{0}, 0}, {parent, []int{-2}, -2}, {mapper, nil, 7}} {
+			id := must(protocol.ParseCID(must(run(ctx, c.f, net.Node(0), c.own, call.Priority(7)))(t)))(t)
+			if got := must(net.Node(0).JobStatus(ctx, id))(t).Policy.Priority; got != c.want {
+				t.Errorf("case %d: the child has the priority %d, want %d", i, got, c.want)
+			}
+		}
+	})
+}
+
 func TestProgressCancelAndRetry(t *testing.T) {
 	var stopped atomic.Bool
 	v1 := call.Define("work@1", func(ctx context.Context, _ string) (int, error) {

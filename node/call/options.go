@@ -39,6 +39,7 @@ var useNames = map[use]string{forSubmit: "Submit", forMap: "Map", forPut: "Put"}
 // settings are what options have chosen.
 type settings struct {
 	tries, priority      int
+	queue                protocol.Queue // empty if the priority is inherited
 	key                  string
 	after, timeout, keep time.Duration
 	require              protocol.Require
@@ -82,9 +83,10 @@ func Tries(n int) Option {
 	return o.must(1 <= n && n <= protocol.MaxRetries, "be from 1 to %d, not %d", protocol.MaxRetries, n)
 }
 
-// Priority puts a job ahead of those with a lower one. It is from -100 to 100, and the default is 0.
+// Priority puts a job ahead of all waiting jobs with a lower one, however long those have waited. It is from -100 to
+// 100. The default is 0, or inside a function the priority of that function's job.
 func Priority(p int) Option {
-	o := Option{name: "Priority", uses: forSubmit, apply: func(s *settings) { s.priority = p }}
+	o := Option{name: "Priority", uses: forSubmit, apply: func(s *settings) { s.queue, s.priority = protocol.ByPriority, p }}
 	return o.must(-protocol.MaxPriority <= p && p <= protocol.MaxPriority, "be from -%[1]d to %[1]d, not %[2]d", protocol.MaxPriority, p)
 }
 

@@ -98,7 +98,7 @@ func (r request) spec(now time.Time) api.JobSpec {
 	s := r.settings
 	spec := api.JobSpec{
 		Name: r.name, Stages: []api.StageSpec{{Name: "call", Kind: protocol.MapStage, Tasks: 1}},
-		Policy:  protocol.Policy{Tries: s.tries, Priority: s.priority, WaitForNode: true},
+		Policy:  protocol.Policy{Tries: s.tries, Queue: s.queue, Priority: s.priority, WaitForNode: true},
 		Require: s.require, Timeout: s.timeout, Expire: s.after + runFor, Keep: keepFor,
 	}
 	if level := protocol.FeatureCalls.Label(); !slices.Contains(s.require.Labels, level) {

@@ -41,6 +41,9 @@ func (t *running) scoped(name string, lender *scope.Lender, f Func) Func {
 	m := t.w.Manifest
 	s := scope.Scope{Name: name, Job: t.w.Job, Attempt: t.attempt, Lender: lender, Abandoned: &t.r.abandoned}
 	s.Held = scope.Hold(nil, t.r.cfg.Node, m.Require) // the submitter of a job need not be waiting for it
+	if m.Policy.Queue == protocol.ByPriority {
+		s.Priority = m.Policy.Priority
+	}
 	if t.w.Observer != nil {
 		s.Report = t.w.Observer.Report
 	}

@@ -13,7 +13,8 @@ import (
 // oversubscribes the node. It keeps its memory, GPUs and named resources.
 
 // maxLentPerSlot bounds the tasks that wait on a node. Without it, each would make room for the next one of a long
-// queue. The bound applies to each depth and those below it, so the subtasks of waiting tasks still start.
+// queue. A task counts only against tickets of at most its depth and priority, so the subtasks of waiting tasks still
+// start, and so do more urgent jobs.
 const maxLentPerSlot = 16
 
 // Lend sets whether a running task waits for subtasks. The task must be the last of its span.
@@ -28,16 +29,16 @@ func (w *Worker) Lend(now time.Time, job protocol.CID, k protocol.Key, waits boo
 }
 
 // Lent returns the number of running tasks that wait for subtasks.
-func (w *Worker) Lent() int { return w.parents.countFrom(0) }
+func (w *Worker) Lent() int { return w.parents.countFrom(0, -protocol.MaxPriority) }
 
 // parents answers questions about the tasks and calls of one worker that wait for subtasks.
 type parents struct{ w *Worker }
 
-// countFrom returns the number of tasks of at least the given depth.
-func (p parents) countFrom(depth int) (n int) {
+// countFrom returns the number of tasks of at least the given depth and priority.
+func (p parents) countFrom(depth, priority int) (n int) {
 	w := p.w
 	for i := range w.running {
-		if x := &w.running[i]; x.lent && x.turn.Depth >= depth {
+		if x := &w.running[i]; x.lent && x.turn.Depth >= depth && priorityOf(&x.turn) >= priority {
 			n++
 		}
 	}
@@ -49,7 +50,7 @@ func (p parents) holdBack(t *ticket) bool {
 	w := p.w
 	limit := maxLentPerSlot * w.slots
 	mayLend := t.turn.InProcess && !t.builtin
-	return mayLend && len(w.running) >= limit && p.countFrom(t.turn.Depth) >= limit
+	return mayLend && len(w.running) >= limit && p.countFrom(t.turn.Depth, t.priority) >= limit
 }
 
 // block reports whether a request needs what the parents hold. It must then keep no room from

@@ -24,9 +24,9 @@ const (
 	maxVirtualTime = time.Duration(1 << 62)
 )
 
-// fairQueue orders the tasks that wait on a node by their due time. Every queue policy is an offset
-// on the same scale, so jobs with different policies share one queue. All tasks age: a waiting task
-// keeps its due time, while those of new tasks advance.
+// fairQueue gives due times to the tasks that wait on a node, which order the tasks of one priority.
+// Shortest-job-first is an offset on the same scale, so jobs with different policies share one queue.
+// Tasks age: a waiting task keeps its due time, while those of new tasks advance.
 //
 // The scale is the virtual time of start-time fair queueing (Goyal, Vin and Cheng, 1996). A
 // submitter's tasks are due one after another according to their cost, so submitters share a node
@@ -69,13 +69,19 @@ func (l *fairQueue) serve(begin time.Duration) {
 	maps.DeleteFunc(l.next, func(_ peer.ID, next time.Duration) bool { return next <= l.now })
 }
 
-// policyOffset returns how much later or earlier a task is due than in order of arrival.
+// policyOffset returns how much later a task is due than in order of arrival.
 func policyOffset(t *protocol.Turn) time.Duration {
-	switch t.Queue {
-	case protocol.ShortestFirst:
+	if t.Queue == protocol.ShortestFirst {
 		return min(t.Estimate, protocol.MaxEstimate) * shortWeight
-	case protocol.ByPriority:
-		return -time.Duration(t.Priority) * protocol.AgingStep
+	}
+	return 0
+}
+
+// priorityOf returns the priority that counts for a task; see protocol.Policy.Priority. It is strict, both in the
+// queue and on the waitlist: a task precedes all tasks of a lower priority, however long those have waited.
+func priorityOf(t *protocol.Turn) int {
+	if t.Script || t.Queue == protocol.ByPriority {
+		return t.Priority
 	}
 	return 0
 }
@@ -122,13 +128,18 @@ func (x *workItem) cores(slots int) int {
 	return min(max(1, x.turn.Cores), slots)
 }
 
-// insert keeps a queue sorted by due time, then by arrival.
+// compare orders queued tasks by priority, and then by due time.
+func (x *workItem) compare(other *workItem) int {
+	return cmp.Or(cmp.Compare(priorityOf(&other.turn), priorityOf(&x.turn)), cmp.Compare(x.due, other.due))
+}
+
+// insert keeps a queue sorted by compare, then by arrival.
 func insert(queue []workItem, x workItem) []workItem {
-	if len(queue) == 0 || queue[len(queue)-1].due <= x.due {
+	if len(queue) == 0 || queue[len(queue)-1].compare(&x) <= 0 {
 		return append(queue, x)
 	}
 	at, _ := slices.BinarySearchFunc(queue, x, func(a, b workItem) int {
-		return cmp.Or(cmp.Compare(a.due, b.due), -1) // after tasks with the same due time
+		return cmp.Or(a.compare(&b), -1) // after equal tasks
 	})
 	return slices.Insert(queue, at, x)
 }

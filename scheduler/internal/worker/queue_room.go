@@ -45,7 +45,8 @@ func Capacity(slots int, estimate, trip time.Duration) int {
 // ahead returns the work, in slots, that would be served before a new task, and how long it will
 // take.
 func (w *Worker) ahead(now time.Time, t *protocol.Turn) (cores int, start time.Duration) {
-	_, due := w.order.place(t)
+	next := workItem{turn: *t}
+	_, next.due = w.order.place(t)
 	mean := w.took.Mean()
 	var busy float64 // a time.Duration could overflow
 	for i := range w.running {
@@ -58,7 +59,7 @@ func (w *Worker) ahead(now time.Time, t *protocol.Turn) (cores int, start time.D
 		busy += float64(max(0, time.Duration(tasks)*cmp.Or(x.turn.Estimate, mean)-now.Sub(x.started))) * float64(x.cores(w.slots))
 	}
 	for i := range w.queue {
-		if x := &w.queue[i]; x.due <= due {
+		if x := &w.queue[i]; x.compare(&next) <= 0 {
 			cores += x.cores(w.slots)
 			busy += float64(cmp.Or(x.turn.Estimate, mean)) * float64(x.cores(w.slots))
 		}

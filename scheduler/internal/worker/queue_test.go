@@ -1,6 +1,7 @@
 package worker
 
 import (
+	"cmp"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -91,30 +92,38 @@ func TestQueuePolicies(t *testing.T) {
 	}
 }
 
-// TestNoTaskStarves checks that a low-priority task eventually starts, although better ones keep
+// TestNoTaskStarves checks that a long task eventually starts, although shorter ones keep
 // arriving.
 func TestNoTaskStarves(t *testing.T) {
-	for name, turns := range map[string][2]protocol.Turn{
-		"priority": {{Submitter: "s", Queue: protocol.ByPriority, Priority: -3, Estimate: time.Second},
-			{Submitter: "s", Queue: protocol.ByPriority, Priority: 3, Estimate: time.Second}},
-		"length": {{Submitter: "s", Queue: protocol.ShortestFirst, Estimate: 10 * time.Second},
-			{Submitter: "s", Queue: protocol.ShortestFirst, Estimate: time.Second}},
-	} {
-		b := newBench()
-		b.enqueue("quick 0", 1, turns[1])
-		b.enqueue("patient", 1, turns[0])
-		for i := range 200 {
-			b.enqueue(fmt.Sprint("quick ", i+1), 1, turns[1])
-			b.serve(1)
-		}
-		at := slices.Index(b.ran, "patient")
-		if at < 20 {
-			t.Errorf("%s: it began as number %d, before higher-priority tasks", name, at)
-		}
-		if at < 0 || at > 120 {
-			t.Errorf("%s: it began as number %d of 200, so late that it starves", name, at)
-		}
+	long := protocol.Turn{Submitter: "s", Queue: protocol.ShortestFirst, Estimate: 10 * time.Second}
+	short := protocol.Turn{Submitter: "s", Queue: protocol.ShortestFirst, Estimate: time.Second}
+	at := placeAmong(long, short)
+	if at < 20 {
+		t.Errorf("it began as number %d, before shorter tasks", at)
 	}
+	if at < 0 || at > 120 {
+		t.Errorf("it began as number %d of 200, so late that it starves", at)
+	}
+}
+
+func TestQueuedTaskNeverPassesHigherPriority(t *testing.T) {
+	ordinary := protocol.Turn{Submitter: "a", Estimate: time.Second}
+	urgent := protocol.Turn{Submitter: "b", Queue: protocol.ByPriority, Priority: 1, Estimate: time.Second}
+	if at := placeAmong(ordinary, urgent); at >= 0 {
+		t.Errorf("it began as number %d", at)
+	}
+}
+
+// placeAmong returns how many of 200 other tasks, which keep arriving, start before one task. It returns -1 for all.
+func placeAmong(one, others protocol.Turn) int {
+	b := newBench()
+	b.enqueue("other 0", 1, others)
+	b.enqueue("one", 1, one)
+	for i := range 200 {
+		b.enqueue(fmt.Sprint("other ", i+1), 1, others)
+		b.serve(1)
+	}
+	return slices.Index(b.ran, "one")
 }
 
 // TestSubmittersShare checks that a submitter with few tasks does not wait for all the tasks of
@@ -198,8 +207,11 @@ func TestFairQueueOrder(t *testing.T) {
 			x.begin, x.due = l.join(&x.turn, time.Second)
 			queue = insert(queue, x)
 		}
-		if !slices.IsSortedFunc(queue, func(a, b workItem) int { return int(min(max(a.due-b.due, -1), 1)) }) {
-			t.Fatal("the queue is not in the order of due times")
+		inOrder := func(a, b workItem) int {
+			return cmp.Or(priorityOf(&b.turn)-priorityOf(&a.turn), cmp.Compare(a.due, b.due))
+		}
+		if !slices.IsSortedFunc(queue, inOrder) {
+			t.Fatal("the queue is not in the order of priorities and due times")
 		}
 	})
 }

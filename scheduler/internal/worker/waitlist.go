@@ -162,9 +162,7 @@ func (w *Worker) ticketFor(now time.Time, from peer.ID, o *protocol.Offer, d dem
 		t = &ticket{of: jobStage{o.Job, o.Stage}, tasks: 1, owner: ownerOf(&o.Turn), due: dueTime(now, &o.Turn), builtin: builtin}
 		t.share = l.shareOf(t.owner)
 		t.foreign = w.IsForeign != nil && w.IsForeign(from)
-		if o.Turn.Script {
-			t.priority = o.Turn.Priority
-		}
+		t.priority = priorityOf(&o.Turn)
 	}
 
 	t.demand = d

@@ -24,7 +24,7 @@ type ticket struct {
 	limit    time.Duration // the longest that each may run; 0 if unknown
 	owner    owner
 	share    *share
-	priority int       // of a script
+	priority int       // see priorityOf
 	due      time.Time // see dueTime
 
 	builtin  bool          // its tasks may use the spare slot
@@ -51,7 +51,8 @@ type ticketKey struct {
 func (t *ticket) key() ticketKey { return ticketKey{t.of.job, t.owner.scripts} }
 
 // waitlist keeps tickets in the order in which they are served: by priority, then by fair share, then by
-// their due times. Only scripts have a priority. Other tickets compete with the most urgent scripts.
+// their due times, and then by the IDs of their jobs. A pool worker has no priority, and competes with the most urgent
+// jobs, which may be waiting for its calls.
 // The tickets of preemptible scripts follow all others, and within both parts those of other regions come last. Each
 // of these groups has the same order.
 //
@@ -95,22 +96,26 @@ func (l *waitlist) ordinary() []*ticket { return l.tickets[:len(l.tickets)-l.pre
 
 // level returns the priority with which a ticket competes.
 func (l *waitlist) level(t *ticket) int {
-	if t.owner.scripts {
-		return t.priority
+	if t.lease != nil {
+		return l.top
 	}
-	return l.top
+	return t.priority
 }
 
 func (l *waitlist) compare(a, b *ticket) int {
 	return cmp.Or(
 		lists.TrueFirst(!a.owner.givesWay, !b.owner.givesWay),
 		lists.TrueFirst(!a.foreign, !b.foreign),
-		cmp.Compare(l.level(b), l.level(a)), lists.TrueFirst(a == l.lead, b == l.lead), cmp.Compare(a.share.rank, b.share.rank), a.due.Compare(b.due),
+		cmp.Compare(l.level(b), l.level(a)),
+		lists.TrueFirst(a == l.lead, b == l.lead),
+		cmp.Compare(a.share.rank, b.share.rank),
+		a.due.Compare(b.due),
+		cmp.Compare(a.of.job, b.of.job),
 	)
 }
 
-// dueTime returns the time by which an offer's ticket is ordered among those of its owner. Only for other tasks than
-// scripts is a priority a head start. They wait from now if a coordinator of an earlier release gives no time.
+// dueTime returns the time by which an offer's ticket is ordered among those of its owner and priority. Tasks other
+// than scripts wait from now if a coordinator of an earlier release gives no time.
 func dueTime(now time.Time, t *protocol.Turn) time.Time {
 	switch {
 	case t.Script:
@@ -126,12 +131,12 @@ func (w *Worker) rankTickets(now time.Time) {
 	l := &w.waitlist
 	moved := l.rankShares(now, w.holdings(), w.slots)
 	top := 0
-	if l.scripts > 0 {
-		first := slices.IndexFunc(l.tickets, func(t *ticket) bool { return t.owner.scripts })
+	if first := slices.IndexFunc(l.ordinary(), func(t *ticket) bool { return t.lease == nil }); first >= 0 {
 		top = max(0, l.tickets[first].priority)
 	}
-	if moved || top != l.top {
-		l.top = top
+	leasesMoved := top != l.top && l.leases > 0
+	l.top = top
+	if moved || leasesMoved {
 		slices.SortStableFunc(l.tickets, l.compare)
 	}
 	l.wound()

@@ -95,6 +95,31 @@ func TestWaitlistOrder(t *testing.T) {
 	n.want(true, "c", oneGPU)
 }
 
+func TestEqualTicketsGoByJobID(t *testing.T) {
+	n := newGPUNode(t, 1)
+	n.want(true, "running", oneSlot)
+	for _, job := range []protocol.CID{"b", "a", "c"} {
+		n.w.Offered(n.now, "s", &protocol.Offer{Job: job, Tasks: 1, Needs: oneSlot, Turn: protocol.Turn{Submitted: noon}}, 0, "")
+	}
+	n.end("running", "a")
+}
+
+func TestWaitingParentsHoldBackNoUrgentCall(t *testing.T) {
+	n := newGPUNode(t, 1)
+	for i := range maxLentPerSlot {
+		job := protocol.CID(rune('a' + i))
+		n.want(true, job, oneSlot)
+		n.w.Lend(n.now, job, protocol.Key{}, true)
+	}
+	for priority := range 2 {
+		turn := protocol.Turn{InProcess: true, Queue: protocol.ByPriority, Priority: priority}
+		o := &protocol.Offer{Job: protocol.CID(rune('x' + priority)), Tasks: 1, Needs: oneSlot, Turn: turn}
+		if got := effecttest.Sent[*protocol.Bid](t, n.w.Offered(n.now, "s", o, 0, "")).Tasks; got != priority {
+			t.Errorf("the worker bid for %d tasks of priority %d", got, priority)
+		}
+	}
+}
+
 func TestUnusedTicketsPassOn(t *testing.T) {
 	n := newGPUNode(t, 8)
 	n.want(true, "a", twoGPUs)

@@ -61,7 +61,7 @@ type Worker struct {
 	sizer  sizer
 
 	order   fairQueue
-	queue   []workItem // by due time
+	queue   []workItem // see insert
 	running []workItem
 	ending  []workItem     // finished, but not yet reported to a coordinator
 	stolen  []workItem     // stolen by a thief that may not have told the coordinators yet

@@ -61,6 +61,15 @@ func (s *Service) newBuilder(hold *storage.Hold, spec *api.JobSpec, progress api
 	return b
 }
 
+// inheritPriority gives a job the priority of the function that submits it, unless the job has chosen a queue. A job
+// with a priority of its own has the queue ByPriority.
+func inheritPriority(p *protocol.Policy, parent int) {
+	if p.Queue == "" && parent != 0 {
+		p.Queue = protocol.ByPriority
+		p.Priority = parent
+	}
+}
+
 // build returns the job's manifest and its signed form.
 func (b *builder) build(ctx context.Context) (m *protocol.Manifest, doc []byte, err error) {
 	if err := checkSpec(b.spec); err != nil {
@@ -112,6 +121,7 @@ func (b *builder) build(ctx context.Context) (m *protocol.Manifest, doc []byte, 
 	m.Bytes = b.bytes
 	m.Submitter = b.Cluster.ID()
 	m.Origin = scope.Origin(ctx)
+	inheritPriority(&m.Policy, scope.Of(ctx).Priority)
 	m.Region = b.Cluster.Region()
 	if err := b.storeContent(ctx, m, data); err != nil {
 		return nil, nil, err

@@ -36,7 +36,7 @@ func (w *funcWorker) Call(call []byte) ([]byte, error) {
 	defer lender.Close()
 	ctx, end := scope.With(w.ctx, scope.Scope{
 		Name: name, Attempt: header.Failed + 1, Family: w.engage.Family, Held: scope.Hold(header.Held, w.node, w.engage.Reserve),
-		Lender: lender, Abandoned: w.runner.Abandoned(),
+		Priority: header.Priority, Lender: lender, Abandoned: w.runner.Abandoned(),
 	}, header.Origin)
 	defer end(nil) // a call has no job that could be canceled later
 

@@ -68,7 +68,8 @@ type Outcome[Out any] struct {
 // Send sends at least one item, in as many calls as they need, and passes their outcome to done. It blocks while the
 // session's queue is full. Canceling ctx cancels the calls.
 func (s *Sender[In, Out]) Send(ctx context.Context, items []In, a Attempt, done func(Outcome[Out])) {
-	header := protocol.CallHeader{Failed: a.Failed, Origin: scope.Origin(ctx), Held: scope.Of(ctx).Held}
+	parent := scope.Of(ctx)
+	header := protocol.CallHeader{Failed: a.Failed, Origin: scope.Origin(ctx), Held: parent.Held, Priority: parent.Priority}
 	g := &gathering[Out]{total: len(items), missing: len(items), done: done}
 	for first := 0; first < len(items); {
 		body, n, err := s.encodeSome(items[first:])

@@ -27,6 +27,8 @@ type Scope struct {
 	Depth  int
 	Family uint64
 	Held   []protocol.Holding
+	// Priority is that of the nearest job, and the default for the jobs that the run submits.
+	Priority int
 
 	Lender    *Lender
 	Abandoned *gofunc.Caller // tracks the goroutines that ignore their context

@@ -13,8 +13,6 @@ const (
 	StopTime = 2 * decisionTime
 	// decisionTime is how long a job takes to enter the queues, and a cancellation to reach the workers.
 	decisionTime = 3 * time.Second
-	// headStart is what the option story.Priority gives a job that is no script.
-	headStart = 1000 * time.Second
 	// spareOvertakers may start before an earlier job, beyond one for each slot.
 	spareOvertakers = 3
 	// spareRuns covers the backup runs of a Go function, and its attempts by default.
@@ -176,15 +174,10 @@ func (j *Job) ranksBefore(other *Job) bool {
 	for _, option := range []story.Word{story.Cores, story.GPU, story.On, story.Preemptible, story.Timeout} {
 		isAlike = isAlike && j.Op.Has(option) == other.Op.Has(option) && j.Op.Value(option) == other.Op.Value(option)
 	}
-	return isAlike && j.queueTime().Before(other.queueTime())
-}
-
-// queueTime returns the time by which a job is ranked. No story lasts long enough to use up a head start.
-func (j *Job) queueTime() time.Time {
-	if j.Op.Has(story.Priority) {
-		return j.Submitted.Add(-headStart)
+	if isUrgent := j.Op.Has(story.Priority); isUrgent != other.Op.Has(story.Priority) {
+		return isAlike && isUrgent
 	}
-	return j.Submitted
+	return isAlike && j.Submitted.Before(other.Submitted)
 }
 
 // checkStanding checks the output of the runs of a service or a schedule, which have no single result.
