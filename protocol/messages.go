@@ -141,6 +141,8 @@ type Ticket struct {
 	Start   time.Duration `cbor:"5,keyasint,omitempty"`
 	// Renew is the delay after which the coordinator repeats its offer. Earlier releases send none.
 	Renew time.Duration `cbor:"6,keyasint,omitempty"`
+	// Soon means that the sender's slots turn over so quickly that the coordinator need not ask other nodes yet.
+	Soon bool `cbor:"7,keyasint,omitempty"`
 	// These are set only for a seat, which always has a Start. Ready means that the rank could start now,
 	// and Leads that the ticket has had its turn and stays first.
 	Ready bool `cbor:"60,keyasint,omitempty"`

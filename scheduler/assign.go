@@ -136,7 +136,9 @@ func TurnOf(m *protocol.Manifest, stage int, estimate time.Duration) protocol.Tu
 		InProcess: m.Stages[stage].InProcess(), Depth: m.Origin.Depth,
 	}
 	if needs.Script {
-		t.Script, t.Submitted, t.Limit = true, earliestStart(m), m.Policy.TimeLimit
+		t.Script = true
+		t.Submitted = earliestStart(m)
+		t.Limit = m.Policy.TimeLimit
 	}
 	return t
 }

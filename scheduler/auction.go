@@ -40,6 +40,7 @@ type auction struct {
 	restarts *restartTracker // nil unless the job is a service
 
 	tickets tickets
+	first   firstOffer
 	search  roomSearch
 	active  time.Time // when a task was last claimed or finished, or else the first tick
 }
@@ -66,7 +67,8 @@ func (a *auction) placeWithin(now time.Time, r restriction) ([]Effect, wait) {
 func (*auction) returned(time.Time, peer.ID, *protocol.Return) {}
 
 func (a *auction) backlog() backlog {
-	return backlog{hasTickets: len(a.tickets.at) > 0, awaitsBids: len(a.offers.open) > 0, mayLeave: maxUnplaced}
+	awaitsBids := len(a.offers.open) > 0 || a.first.isPending()
+	return backlog{hasTickets: len(a.tickets.at) > 0, awaitsBids: awaitsBids, mayLeave: maxUnplaced}
 }
 
 func (a *auction) bestPlace() int { return a.tickets.place() }
@@ -122,7 +124,7 @@ func (a *auction) offerReady(now time.Time, r restriction) (out []Effect, waitin
 			continue
 		}
 		keys = a.router.locality.sameHolders(keys)
-		ask := a.selector.candidates(now, keys[0], eligible)
+		ask := a.whomToAsk(now, keys[0], eligible)
 		ask = slices.DeleteFunc(ask, func(n Node) bool { return a.awaitsStationary(now, n) })
 		if len(ask) == 0 && r.setAside(keys[0]) {
 			setAside++
@@ -245,5 +247,6 @@ func (a *auction) giveUp() []Effect {
 		}
 	}
 	a.offers.clear()
+	a.first.end()
 	return out
 }

@@ -15,9 +15,11 @@ func (a *auction) bid(now time.Time, from peer.ID, b *protocol.Bid, tick func(ti
 	if b.Wake {
 		return a.wakeUp(now, from, b, tick)
 	}
-	open := len(a.offers.open)
+	open, wasAlone := len(a.offers.open), a.first.isPending()
 	out := a.noteBid(now, from, b)
-	if len(a.offers.open) < open && len(a.tickets.at) > 0 { // other nodes may await an offer, or their tickets' return
+	wasDeclined := wasAlone && a.claims.empty()
+	othersWait := wasDeclined || len(a.tickets.at) > 0 // for an offer, or for their tickets' return
+	if len(a.offers.open) < open && othersWait {
 		out = append(out, tick(now)...)
 	}
 	return append(out, a.continueSearch(now, tick)...)
@@ -49,6 +51,13 @@ func (a *auction) noteBid(now time.Time, from peer.ID, b *protocol.Bid) []Effect
 		out = append(out, a.returnTicket(from, b.Reservation))
 	} else {
 		a.noteTicket(now, from, b)
+	}
+	if a.first.answered(now, b) {
+		a.offers.close(b.Reservation)
+		return append(out, a.returnTicket(from, b.Reservation))
+	}
+	if a.first.isPending() {
+		a.backoffs.start(from, a.first.until) // or until it wakes this node
 	}
 	if len(o.bids) == len(o.asked) {
 		out = append(out, a.award(now, b.Reservation)...)

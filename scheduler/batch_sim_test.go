@@ -13,6 +13,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/scheduler/internal/lists"
 	"github.com/meshnode/meshnode/scheduler/internal/worker"
 )
 
@@ -46,6 +47,7 @@ type batchJob struct {
 	service       bool // only its worker treats it as one
 	preemptible   bool
 	commands      bool // its tasks are those of "meshnode each"
+	call          bool // its task is a Go function
 	atOnce        int
 	delay         time.Duration // between two tasks
 	schedule      protocol.Schedule
@@ -54,6 +56,7 @@ type batchJob struct {
 	id        protocol.CID
 	steward   *Steward
 	submitted time.Time
+	asked     []peer.ID // the nodes that got an offer of its first stage
 	starts    []time.Time
 	stops     int
 	ended     time.Time
@@ -74,7 +77,8 @@ func newBatchSim(t *testing.T, seed uint64, nodes, slots int) *batchSim {
 	}
 	for i := range nodes {
 		name := string(rune('a' + i))
-		has := protocol.Needs{Name: name, Kinds: []protocol.ProgramKind{protocol.Exec}, Cores: slots, Memory: 1 << 40}
+		has := protocol.Needs{Name: name, Kinds: []protocol.ProgramKind{protocol.Exec, protocol.Func}, Cores: slots, Memory: 1 << 40}
+		has.Funcs = []string{simFunc.Func}
 		has.Labels = []string{protocol.LabelRanks, protocol.LabelRankNetwork}
 		b.hosts[peer.ID(name)] = &batchHost{}
 		b.nodes = append(b.nodes, Node{ID: peer.ID(name), Boot: 1, Slots: slots, Has: has})
@@ -94,6 +98,10 @@ func (b *batchSim) submit(spec batchJob) *batchJob {
 		Submitter: j.by, Created: b.now, Copies: 1, Require: protocol.Require{Cores: j.slots}, Ranks: protocol.Ranks{Nodes: j.ranks},
 		Policy: protocol.Policy{Script: !j.commands, Priority: j.priority, TimeLimit: j.limit, Preemptible: j.preemptible, AtOnce: j.atOnce},
 		Stages: Stages(Chain{Table: simSplits, Splits: j.tasks, Map: protocol.Program{Kind: protocol.Exec, Errands: true}}),
+	}
+	if j.call {
+		m.Policy.Script = false
+		m.Stages = Stages(Chain{Table: simSplits, Splits: j.tasks, Map: simFunc})
 	}
 	m.Policy.Delay = j.delay
 	m.Policy = m.Policy.WithDefaults()
@@ -167,6 +175,9 @@ func (b *batchSim) deliver(from, to peer.ID, m protocol.Message) {
 		b.perform(to, append(s.Returned(b.now, from, m), s.Tick(b.now)...))
 	case *protocol.Offer:
 		b.mutateOffer(m)
+		if m.Stage == 0 {
+			b.jobs[m.Job].asked = lists.AppendNew(b.jobs[m.Job].asked, to)
+		}
 		if b.offers++; from != b.mute {
 			b.perform(to, b.workers[to].Offered(b.now, from, m, 0, ""))
 		}

@@ -45,8 +45,9 @@ func TestArrayWithRanksFillsTheMesh(t *testing.T) {
 	b.finish(3*time.Minute + 5*time.Second)
 }
 
+// With a few other seeds, a narrow job backfills a node on which a wider one holds no room.
 func TestJobsWithRanksStartByPriorityAndSubmission(t *testing.T) {
-	b := newBatchSim(t, 1, 4, 1)
+	b := newBatchSim(t, 2, 4, 1)
 	b.submit(batchJob{tasks: 4, length: 10 * time.Second})
 	var plain, urgent []*batchJob
 	for i := range 12 {

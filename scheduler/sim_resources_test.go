@@ -16,6 +16,10 @@ const gib = 1 << 30
 // has returns the node's capabilities. In a job that requires resources, the nodes differ.
 func (n *simNode) has() protocol.Needs {
 	has := simHas
+	if n.s.isCall() && n.index%3 < 2 { // so that some coordinators must ask another node
+		has.Kinds = []protocol.ProgramKind{protocol.Func}
+		has.Funcs = []string{simFunc.Func}
+	}
 	if n.s.service != nil {
 		has.Cores = n.s.service.slots
 	}

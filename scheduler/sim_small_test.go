@@ -14,6 +14,17 @@ import (
 // hasSmallJobs reports whether a node has protocol.FeatureSmallJobs. In every fifth scenario, half of the nodes lack it.
 func (s *sim) hasSmallJobs(n *simNode) bool { return s.seed%5 != 4 || n.index%2 == 1 }
 
+// simFunc is the program of a simulated call.
+var simFunc = protocol.Program{Kind: protocol.Func, Func: "f"}
+
+// asCall turns a job of one task into a call, which is offered to one node first.
+func asCall(c scenario) scenario {
+	c.m.Stages = Stages(Chain{Table: simSplits, Splits: 1, Map: simFunc})
+	return c
+}
+
+func (s *sim) isCall() bool { return isPlainCall(s.m) }
+
 // commitInRound commits a small job that has just been submitted to this node.
 func (n *simNode) commitInRound(answer func(Reply)) {
 	s := n.s
@@ -143,14 +154,19 @@ func TestSimulationSmallJobs(t *testing.T) {
 		}
 		return c
 	}
+	withFaults := func(seed uint64) scenario {
+		c := shrink(newScenario(seed))
+		if c.class == "all coordinators at once" { // no other node need ever learn of a single task
+			c.faults = nil
+		}
+		return c
+	}
 	t.Run("faults", func(t *testing.T) {
-		eachSeed(t, replay.Seeds(), func(seed uint64) scenario {
-			c := shrink(newScenario(seed))
-			if c.class == "all coordinators at once" { // no other node need ever learn of a single task
-				c.faults = nil
-			}
-			return c
-		}, func(c scenario) error { return newSim(c).run() })
+		eachSeed(t, replay.Seeds(), withFaults, func(c scenario) error { return newSim(c).run() })
+	})
+	t.Run("calls", func(t *testing.T) {
+		eachSeed(t, replay.Seeds(), func(seed uint64) scenario { return asCall(withFaults(seed)) },
+			func(c scenario) error { return newSim(c).run() })
 	})
 	t.Run("lifetimes", func(t *testing.T) {
 		eachSeed(t, replay.Seeds()/3, func(seed uint64) scenario { return shrink(newLifeScenario(seed)) },
@@ -245,18 +261,27 @@ func strike(c scenario, at time.Duration, fault func(*sim, []*simNode), victims 
 func TestSimulationSmallJobSurvivesEachStep(t *testing.T) {
 	t.Parallel()
 	for seed := uint64(1); seed <= uint64(max(1, min(3, replay.Seeds()/100))); seed++ {
-		steps := stepsOf(t, quietSmallJob(seed))
-		t.Logf("seed %d has %d steps", seed, len(steps))
-		for name, fault := range smallJobFaults {
-			for _, at := range steps {
-				for pair := range 25 {
-					a, b := pair/5, pair%5
-					if a >= b {
-						continue
-					}
-					if err := strike(quietSmallJob(seed), at, fault, a, b); err != nil {
-						t.Errorf("seed %d, nodes %d and %d %s after %s: %v", seed, a, b, name, at, err)
-					}
+		t.Run(fmt.Sprint("job ", seed), func(t *testing.T) {
+			strikeEachStep(t, func() scenario { return quietSmallJob(seed) })
+		})
+		t.Run(fmt.Sprint("call ", seed), func(t *testing.T) {
+			strikeEachStep(t, func() scenario { return asCall(quietSmallJob(seed)) })
+		})
+	}
+}
+
+func strikeEachStep(t *testing.T, quiet func() scenario) {
+	steps := stepsOf(t, quiet())
+	t.Logf("it has %d steps", len(steps))
+	for name, fault := range smallJobFaults {
+		for _, at := range steps {
+			for pair := range 25 {
+				a, b := pair/5, pair%5
+				if a >= b {
+					continue
+				}
+				if err := strike(quiet(), at, fault, a, b); err != nil {
+					t.Errorf("nodes %d and %d %s after %s: %v", a, b, name, at, err)
 				}
 			}
 		}

@@ -23,8 +23,8 @@ const (
 	protocolPage = "../../docs/design/protocol.md"
 	// samples is the number of jobs of which a test takes the median, because a timer may fire in the middle of one.
 	samples = 7
-	// maxCalls bounds the search for calls with three different roles, which about one in four has.
-	maxCalls = 500
+	// maxCalls bounds the search for calls that their submitter does not coordinate, which are two in three.
+	maxCalls = 100
 )
 
 // budget is what a lone job may cost on three nodes. One more round would add two messages.
@@ -37,7 +37,7 @@ type budget struct {
 
 func TestCostOfCall(t *testing.T) {
 	withMeter(t, func(t *testing.T, m *meter) {
-		checkBudget(t, m, budget{messages: 23, checks: 8, flushes: 3}, func() { m.call() })
+		checkBudget(t, m, budget{messages: 17, checks: 8, flushes: 3}, func() { m.call() })
 	})
 }
 
@@ -132,7 +132,8 @@ func TestTranscriptOfSmallJob(t *testing.T) {
 	})
 }
 
-// rolesOf names the nodes of an ended job. The job's random ID and the bids decide whether a node has several roles.
+// rolesOf names the nodes of an ended call. Its random ID decides whether the submitter is also the coordinator, in
+// which case rolesOf returns nil.
 func rolesOf(t *testing.T, m *meter, job string) map[peer.ID]string {
 	id, err := protocol.ParseCID(job)
 	if err != nil {
@@ -143,10 +144,16 @@ func rolesOf(t *testing.T, m *meter, job string) map[peer.ID]string {
 		t.Fatal(err)
 	}
 
-	roles := map[peer.ID]string{st.Submitter: "submitter", st.Stewards[0]: "coordinator"}
-	for worker := range st.Workers {
-		roles[worker] = "worker"
+	if st.Submitter == st.Stewards[0] {
+		return nil
 	}
+
+	roles := map[peer.ID]string{}
+	for i := range m.net.Len() {
+		roles[m.net.Node(i).ID()] = "follower"
+	}
+	roles[st.Submitter] = "submitter"
+	roles[st.Stewards[0]] = "coordinator"
 	return roles
 }
 

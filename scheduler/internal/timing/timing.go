@@ -17,6 +17,8 @@ const (
 	MaxTrip = 2 * time.Second
 	// FullWait is the maximum delay before a full node is asked again.
 	FullWait = time.Second
+	// SoonWait is how long a coordinator waits for the turn of a ticket with Soon before it asks again.
+	SoonWait = 100 * time.Millisecond
 	// RestEvery is how often a resting coordinator needs a periodic Tick. It is well below the life of a ticket.
 	RestEvery = time.Second
 )

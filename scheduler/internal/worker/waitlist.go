@@ -100,6 +100,7 @@ func (w *Worker) admit(now time.Time, from peer.ID, o *protocol.Offer, d demand,
 		t.tasks = o.Tasks - bid.Tasks
 	}
 	bid.Ticket = f.describe(t, at+1)
+	bid.Ticket.Soon = f.isSoon(t, at+1)
 	bid.Ticket.Renew = RenewAfter(script || !o.Turn.Submitted.IsZero(), at+1)
 	t.until = now.Add(TicketLives*bid.Ticket.Renew + timing.MaxTrip)
 }

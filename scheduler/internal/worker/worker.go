@@ -5,7 +5,7 @@
 //   - Bids, and the life of a task: worker.go, claims.go, span.go, alone.go, yield.go, lend.go, drain.go,
 //     decline.go, once.go, restart.go and replica*.go.
 //   - The queue of small tasks: queue.go, queue_room.go, spare_slot.go and steal.go.
-//   - The waitlist of all tasks that find no room: waitlist*.go, shares.go, forecast.go and memory.go.
+//   - The waitlist of all tasks that find no room: waitlist*.go, shares.go, forecast.go, turnover.go and memory.go.
 //   - The seats of ranks: seats.go and seat_tickets.go.
 //   - Preemptible scripts: preempt*.go.
 //   - Slots for the calls of pools: call_slots.go and leases.go.
@@ -71,6 +71,7 @@ type Worker struct {
 	reserved reservations
 	exits    uint64 // numbers the rooms that are kept for replicas
 	waitlist waitlist
+	turnover turnover
 	calls    callSlots
 	seats    seating
 	preempt  preemption
@@ -356,6 +357,7 @@ func (w *Worker) fill(now time.Time) []effect.Effect {
 // task stays claimed until Told, so that no other node runs it while its result is being copied.
 func (w *Worker) Ended(now time.Time, job protocol.CID, k protocol.Key, took time.Duration) []effect.Effect {
 	w.took.Add(took)
+	w.turnover.ended(now, took)
 	var back returns
 	if at := slices.IndexFunc(w.running, func(x workItem) bool { return x.is(job, k) }); at >= 0 {
 		x := &w.running[at]

@@ -44,7 +44,8 @@ const headerMark = 'H'
 
 // encodeHeader returns what precedes a call's body, which is nothing for the zero header.
 func encodeHeader(h protocol.CallHeader) []byte {
-	if h.Failed == 0 && h.Priority == 0 && h.Origin == (protocol.Origin{}) && len(h.Held) == 0 {
+	inheritsNothing := h.Priority == 0 && h.Origin == (protocol.Origin{}) && len(h.Held) == 0
+	if h.Failed == 0 && inheritsNothing {
 		return nil
 	}
 	encoded := protocol.Encode(h)
