@@ -47,8 +47,8 @@ type Turn struct {
 	// Transfer is how much longer the data of one task would travel if another node ran it. A task
 	// cannot be stolen before it has been queued for that long.
 	Transfer time.Duration `cbor:"15,keyasint,omitempty"`
-	// These are set for a script; see Policy.Script, Manifest.Created and Policy.TimeLimit. In an offer of other tasks,
-	// Submitted is the time from which they count as waiting. Earlier releases leave it zero there.
+	// These are set for a script; see Policy.Script and Policy.TimeLimit. Submitted is the time from which the tasks
+	// count as waiting. An offer of other tasks has it too, unless it comes from an earlier release.
 	Script    bool          `cbor:"16,keyasint,omitempty"`
 	Submitted time.Time     `cbor:"17,keyasint,omitzero"`
 	Limit     time.Duration `cbor:"18,keyasint,omitempty"`
@@ -141,6 +141,8 @@ type Ticket struct {
 	Start   time.Duration `cbor:"5,keyasint,omitempty"`
 	// Renew is the delay after which the coordinator repeats its offer. Earlier releases send none.
 	Renew time.Duration `cbor:"6,keyasint,omitempty"`
+	// Soon means that the sender's slots turn over so quickly that the coordinator need not ask other nodes yet.
+	Soon bool `cbor:"7,keyasint,omitempty"`
 	// These are set only for a seat, which always has a Start. Ready means that the rank could start now,
 	// and Leads that the ticket has had its turn and stays first.
 	Ready bool `cbor:"60,keyasint,omitempty"`

@@ -100,6 +100,7 @@ func (w *Worker) admit(now time.Time, from peer.ID, o *protocol.Offer, d demand,
 		t.tasks = o.Tasks - bid.Tasks
 	}
 	bid.Ticket = f.describe(t, at+1)
+	bid.Ticket.Soon = f.isSoon(t, at+1)
 	bid.Ticket.Renew = RenewAfter(script || !o.Turn.Submitted.IsZero(), at+1)
 	t.until = now.Add(TicketLives*bid.Ticket.Renew + timing.MaxTrip)
 }
@@ -162,9 +163,7 @@ func (w *Worker) ticketFor(now time.Time, from peer.ID, o *protocol.Offer, d dem
 		t = &ticket{of: jobStage{o.Job, o.Stage}, tasks: 1, owner: ownerOf(&o.Turn), due: dueTime(now, &o.Turn), builtin: builtin}
 		t.share = l.shareOf(t.owner)
 		t.foreign = w.IsForeign != nil && w.IsForeign(from)
-		if o.Turn.Script {
-			t.priority = o.Turn.Priority
-		}
+		t.priority = priorityOf(&o.Turn)
 	}
 
 	t.demand = d
