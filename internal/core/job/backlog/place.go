@@ -42,10 +42,14 @@ func Takes(m *protocol.Manifest) bool { return !m.Early && !m.Traits().Standing 
 
 // PlaceOf returns the place of a job that meets no obstacle.
 func PlaceOf(m *protocol.Manifest) Place {
-	return Place{
-		Class: classOf(m), Copies: uint8(m.Copies), Priority: int16(m.Policy.Priority),
-		Since: max(m.Created.UnixMicro(), m.Schedule.Begin.UnixMicro()), Review: m.RunUntil.UnixMicro(), HasKey: m.Secrets.KeyFollows(),
+	p := Place{
+		Class: classOf(m), Copies: uint8(m.Copies), HasKey: m.Secrets.KeyFollows(),
+		Since: max(m.Created.UnixMicro(), m.Schedule.Begin.UnixMicro()), Review: m.RunUntil.UnixMicro(),
 	}
+	if m.Policy.Script || m.Policy.Queue == protocol.ByPriority {
+		p.Priority = int16(m.Policy.Priority)
+	}
+	return p
 }
 
 // Parked returns the place of a job that is parked at the given time.

@@ -174,6 +174,8 @@ func (q *queue) kept(script, job protocol.CID) (*ancestor, int) {
 	return all[job], q.versions[script]
 }
 
+func (*queue) KeptAncestors(context.Context, []protocol.CID, time.Time) {}
+
 func (q *queue) Scripts(context.Context) map[protocol.CID]*protocol.Manifest {
 	q.mu.Lock()
 	defer q.mu.Unlock()
