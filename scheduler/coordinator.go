@@ -70,7 +70,7 @@ type Steward struct {
 	waiting       wait      // why the last tick found no task that can run
 	waits         bool      // see noteRest
 	restsUntil    time.Time // see RestsUntil
-	postponed     bool      // see SetPostponed
+	postponed     bool      // see Parking.SetPostponed
 	dormant       bool      // see noteDormancy
 	wakesUntil    time.Time // see wakeWait
 	settled       time.Time // when the result was last replicated

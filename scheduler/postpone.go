@@ -9,8 +9,12 @@ import (
 	"github.com/meshnode/meshnode/protocol"
 )
 
-// This file lets a node keep most of a long queue on its disk. The node asks each coordinator what it needs, postpones
+// Parking lets a node keep most of a long queue on its disk. The node asks each coordinator what it needs, postpones
 // those whose turn has not come, and drops the coordinators of jobs on which no node works.
+type Parking struct{ s *Steward }
+
+// Parking returns the part of the coordinator that concerns the node's queue.
+func (s *Steward) Parking() Parking { return Parking{s} }
 
 // Need is what keeps an open job from ending.
 type Need uint8
@@ -41,11 +45,12 @@ var postponedWait = wait{"queued behind earlier or more urgent jobs with the sam
 
 // Need returns what the job needs as of the last Tick, and with NeedsChange its obstacle. A passive coordinator has
 // only the obstacles that follow from the ledger.
-func (s *Steward) Need(now time.Time) (Need, Obstacle) {
+func (p Parking) Need(now time.Time) (Need, Obstacle) {
+	s := p.s
 	switch {
 	case s.plan.complete(), s.plan.Ledger.Fact(protocol.Committed) == nil:
 		return NeedsOthers, Obstacle{}
-	case !s.claims.empty(), s.isPacing(now), s.role.acting && s.mustEnd(now):
+	case !s.claims.empty(), p.isPacing(now), s.role.acting && p.mustEnd(now):
 		return NeedsTime, Obstacle{}
 	}
 
@@ -55,7 +60,7 @@ func (s *Steward) Need(now time.Time) (Need, Obstacle) {
 	if !s.role.acting {
 		return NeedsOthers, Obstacle{}
 	}
-	if until := s.stuckUntil(now); !until.IsZero() {
+	if until := p.stuckUntil(now); !until.IsZero() {
 		return NeedsChange, Obstacle{Until: s.clock.at(until)}
 	}
 	return NeedsRoom, Obstacle{}
@@ -63,19 +68,22 @@ func (s *Steward) Need(now time.Time) (Need, Obstacle) {
 
 // isPacing reports whether the job waits between two tasks; see protocol.Policy.Delay. Only this coordinator knows for
 // how long.
-func (s *Steward) isPacing(now time.Time) bool {
+func (p Parking) isPacing(now time.Time) bool {
+	s := p.s
 	return now.Sub(s.offers.lastAward) < s.plan.Manifest.Policy.Delay
 }
 
 // Idle reports whether no node works on the job, as far as this one knows. A new coordinator could then take this
 // one's place without a loss.
-func (s *Steward) Idle() bool {
+func (p Parking) Idle() bool {
+	s := p.s
 	isUnderway := s.plan.complete() || s.plan.Ledger.Fact(protocol.Committed) == nil
 	return !isUnderway && s.claims.empty() && !s.placer.backlog().awaitsBids
 }
 
 // mustEnd reports whether the job has only its end before it, for which it needs no room for programs.
-func (s *Steward) mustEnd(now time.Time) bool {
+func (p Parking) mustEnd(now time.Time) bool {
+	s := p.s
 	until := s.plan.Manifest.RunUntil
 	isOverdue := !until.IsZero() && s.clock.at(now).After(until)
 	if isOverdue || s.plan.Ledger.Fact(protocol.Stopped) != nil {
@@ -90,7 +98,8 @@ func (s *Steward) mustEnd(now time.Time) bool {
 
 // stuckUntil returns when the job should be tried again, if it waits although another with its requirements would not.
 // Otherwise it returns the zero time.
-func (s *Steward) stuckUntil(now time.Time) time.Time {
+func (p Parking) stuckUntil(now time.Time) time.Time {
+	s := p.s
 	if s.postponed || s.placer.backlog().hasTickets {
 		return time.Time{}
 	}
@@ -99,14 +108,15 @@ func (s *Steward) stuckUntil(now time.Time) time.Time {
 	case s.waiting.cause == protocol.CauseOther:
 		return s.retries.nextAttempt(now, now.Add(retryStuckAfter))
 	case s.waiting.cause == protocol.CauseAway:
-	case s.isShunned():
+	case p.isShunned():
 		return now.Add(retryStuckAfter)
 	}
 	return time.Time{}
 }
 
 // isShunned reports whether some nodes meet the job's requirements, but none of them will run this very job.
-func (s *Steward) isShunned() bool {
+func (p Parking) isShunned() bool {
+	s := p.s
 	mayBe := len(s.retries.unavailable) > 0 || len(s.plan.votes.distrusted) > 0 || s.plan.Manifest.Secrets.KeyFollows()
 	if !mayBe {
 		return false
@@ -147,7 +157,8 @@ func (r *retries) nextAttempt(now, otherwise time.Time) (soonest time.Time) {
 
 // SetPostponed sets whether the job must leave free room to others. It then makes no offers and returns its tickets,
 // but may still end.
-func (s *Steward) SetPostponed(postponed bool) {
+func (p Parking) SetPostponed(postponed bool) {
+	s := p.s
 	s.postponed = postponed
 	s.restsUntil = time.Time{}
 	if !postponed && s.waiting == postponedWait {
@@ -155,9 +166,10 @@ func (s *Steward) SetPostponed(postponed bool) {
 	}
 }
 
-// Resume is like Begin for a job that has waited on this node's disk. The caller must know that no node works on it, and
+// Resume is like Steward.Begin for a job that has waited on this node's disk. The caller must know that no node works on it, and
 // that none has a record that the disk lacks. It must call Resume before it adds the job's records.
-func (s *Steward) Resume(now time.Time) []Effect {
+func (p Parking) Resume(now time.Time) []Effect {
+	s := p.s
 	out := s.updateRole(now)
 	s.role.skipTakeover(now)
 	s.absence.begun = now
@@ -166,11 +178,11 @@ func (s *Steward) Resume(now time.Time) []Effect {
 
 // SetVouched sets the function that returns when a node last sent a heartbeat with protocol.Ping.Vouches, or the zero
 // time. Such a heartbeat keeps this coordinator from taking over while the job has no claims.
-func (s *Steward) SetVouched(last func(peer.ID) time.Time) { s.role.vouched = last }
+func (p Parking) SetVouched(last func(peer.ID) time.Time) { p.s.role.vouched = last }
 
 // IsLeftToLeader reports whether a coordinator that ranks before this one vouches for the job, and has not loaded it.
-func (s *Steward) IsLeftToLeader(now time.Time) bool {
-	r := &s.role
+func (p Parking) IsLeftToLeader(now time.Time) bool {
+	r := &p.s.role
 	ahead := r.coordinators[:max(0, slices.Index(r.coordinators, r.node))]
 	vouches := func(id peer.ID) bool { return r.vouched != nil && now.Sub(r.vouched(id)) < protocol.RankWait }
 	lists := func(id peer.ID) bool { return now.Sub(r.lastHeard(id)) < protocol.RankWait }

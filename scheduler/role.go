@@ -27,7 +27,7 @@ type role struct {
 	steppedDown  time.Time  // when it last became passive
 	takeovers    *Takeovers // may be nil
 
-	vouched func(peer.ID) time.Time // see Steward.SetVouched; may be nil
+	vouched func(peer.ID) time.Time // see Parking.SetVouched; may be nil
 	idle    time.Time               // when the job was last known to have no claims
 }
 

@@ -167,7 +167,8 @@ func (s *Steward) noteRest(now time.Time) {
 		s.auction.active = now
 	}
 	isOpen := !s.plan.complete() && s.plan.Ledger.Fact(protocol.Stopped) == nil
-	mayRest := s.plan.traits.Scripts || s.auction.hasWaited(now) // short tasks leave gaps between their claims
+	isQueued := s.postponed || s.Parking().IsLeftToLeader(now)
+	mayRest := s.plan.traits.Scripts || isQueued || s.auction.hasWaited(now) // short tasks leave gaps between their claims
 	blocked := s.role.inCharge(now) && (s.waiting.text != "" || s.placer.backlog().hasTickets)
 	hasNothingToDo := !s.role.acting || blocked
 	s.waits = isOpen && mayRest && hasNothingToDo

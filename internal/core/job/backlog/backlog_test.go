@@ -10,12 +10,15 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
-	"github.com/meshnode/meshnode/internal/core/job/jobtest"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/scheduler"
 )
 
 var epoch = time.Unix(1_800_000_000, 0)
+
+func manifest() *protocol.Manifest {
+	return &protocol.Manifest{Copies: 3, Stages: []protocol.Stage{{Tasks: 1, Steps: []protocol.Program{{Kind: protocol.Func, Func: "f@1"}}}}}
+}
 
 func jobID(i int) protocol.CID { return protocol.NewCID(protocol.CodecDagCBOR, fmt.Append(nil, i)) }
 
@@ -118,7 +121,7 @@ func TestJobThatFailsToLoadHidesNoOther(t *testing.T) {
 }
 
 func TestDormantJobsNeedNoHeartbeats(t *testing.T) {
-	b, m := New("a", 1), jobtest.Manifest(1)
+	b, m := New("a", 1), manifest()
 	m.Schedule.Begin, m.RunUntil = epoch.Add(time.Hour), epoch.Add(2*time.Hour)
 	b.SetMembers(epoch, []peer.ID{"a", "b"}, nil)
 	for i := range 20 {
@@ -134,7 +137,7 @@ func TestDormantJobsNeedNoHeartbeats(t *testing.T) {
 }
 
 func TestClassSeparatesWhatWorkersTellApart(t *testing.T) {
-	base := PlaceOf(jobtest.Manifest(1)).Class
+	base := PlaceOf(manifest()).Class
 	for name, c := range map[string]struct {
 		change func(*protocol.Manifest)
 		isSame bool
@@ -148,7 +151,7 @@ func TestClassSeparatesWhatWorkersTellApart(t *testing.T) {
 		"ranks":      {func(m *protocol.Manifest) { m.Ranks.Nodes = 2 }, false},
 		"recipients": {func(m *protocol.Manifest) { m.Secrets = &protocol.Secrets{Recipients: []peer.ID{"a"}} }, false},
 	} {
-		m := jobtest.Manifest(1)
+		m := manifest()
 		if c.change(m); (PlaceOf(m).Class == base) != c.isSame {
 			t.Errorf("with another %s, the class is the same: %v", name, !c.isSame)
 		}

@@ -87,7 +87,8 @@ func (b *Backlog) setTimer(e *entry, timer int64) {
 	if e.timer != 0 {
 		b.timers.remove(e)
 	}
-	if e.timer = timer; timer != 0 {
+	e.timer = timer
+	if timer != 0 {
 		b.timers.push(e)
 	}
 }

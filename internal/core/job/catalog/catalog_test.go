@@ -12,16 +12,19 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
-	"github.com/meshnode/meshnode/internal/core/job/jobtest"
 	"github.com/meshnode/meshnode/internal/core/job/ledger"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage"
 )
 
-var (
-	must  = jobtest.Must
-	epoch = time.Unix(1_800_000_000, 0)
-)
+var epoch = time.Unix(1_800_000_000, 0)
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
 
 func newStore(t *testing.T) (*storage.Store, *ledger.Store) {
 	t.Helper()

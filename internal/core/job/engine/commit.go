@@ -254,18 +254,20 @@ func (cm *committer) record(ctx context.Context, id protocol.CID, kind protocol.
 	if err := cm.ensureJob(ctx, id, cm.id); err != nil {
 		return err
 	}
-	err := fmt.Errorf("job %s was not accepted: it has expired, or this node is stopping", id)
-	cm.withJob(ctx, id, func(now time.Time, j *job) {
+	isDurable := false
+	isLoaded := cm.withJob(ctx, id, func(now time.Time, j *job) {
 		add(now, j)
-		err = nil
-		if !cm.loop.writer.durable(j, kind) {
-			err = errNotWritten("the start", id)
-		}
+		isDurable = cm.loop.writer.durable(j, kind)
 	})
-	if err == nil && kind == protocol.Committed { // the submitter may leave, and the power may fail
-		err = cm.Store.Sync()
+	switch {
+	case !isLoaded:
+		return fmt.Errorf("job %s was not accepted: it has expired, or this node is stopping", id)
+	case !isDurable:
+		return errNotWritten("the start", id)
+	case kind == protocol.Committed: // the submitter may leave, and the power may fail
+		return cm.Store.Sync()
 	}
-	return err
+	return nil
 }
 
 func errNotWritten(what string, job protocol.CID) error {

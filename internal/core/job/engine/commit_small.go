@@ -80,6 +80,11 @@ func (e *Engine) acceptSmall(ctx context.Context, from peer.ID, q *protocol.Comm
 	if err := e.Replicas.JobInputs.KeepWhole(ctx, q.Job, m); err != nil {
 		return err
 	}
+	if e.manifest(q.Job) == nil { // which saves record from decoding the manifest again
+		if err := e.load(q.Job, m, e.id, forMessage); err != nil {
+			return err
+		}
+	}
 
 	b, err := e.verify.OpenAll(ctx, from, &protocol.Done{Job: q.Job, Facts: q.Facts})
 	if err != nil {

@@ -33,7 +33,8 @@ var (
 )
 
 var testFuncs = map[string]task.Func{
-	"emit@1": emit,
+	"emit@1":    emit,
+	"nothing@1": func(context.Context, io.Reader, io.Writer, io.Writer) error { return nil },
 	"hang@1": func(ctx context.Context, _ io.Reader, _, _ io.Writer) error {
 		<-ctx.Done()
 		return ctx.Err()
@@ -51,7 +52,8 @@ var testFuncs = map[string]task.Func{
 // testMesh has nodes, which run an engine, followed by scripted peers.
 type testMesh struct {
 	*clustertest.Mesh
-	nodes     []*testNode           // the latest boot of each
+	nodes     []*testNode // the latest boot of each
+	window    int
 	lastInbox chan protocol.Message // of the peer that was added last
 }
 
@@ -71,10 +73,16 @@ type fakeRepair struct{ groups sync.Map }
 func (r *fakeRepair) Track(g scheduler.RepairGroup) { r.groups.Store(protocol.CID(g.Key), g) }
 func (r *fakeRepair) Forget(job protocol.CID)       { r.groups.Delete(job) }
 
-func startMesh(t *testing.T, nodes int) *testMesh {
-	tm := &testMesh{nodes: make([]*testNode, nodes)}
-	has := protocol.Needs{Kinds: []protocol.ProgramKind{protocol.Func}, Funcs: []string{"emit@1", "hang@1", "upper@1"}, Cores: 1, Memory: 1 << 30}
+func startMesh(t *testing.T, nodes int) *testMesh { return startMeshWithWindow(t, nodes, 0) }
+
+// startMeshWithWindow starts nodes that park jobs, unless the window is 0.
+func startMeshWithWindow(t *testing.T, nodes, window int) *testMesh {
+	tm := &testMesh{nodes: make([]*testNode, nodes), window: window}
+	has := protocol.Needs{Kinds: []protocol.ProgramKind{protocol.Func}, Funcs: []string{"emit@1", "hang@1", "nothing@1", "upper@1"}, Cores: 1, Memory: 1 << 30}
 	has.Labels = []string{protocol.LabelRanks, protocol.LabelRankNetwork}
+	if window > 0 {
+		has.Labels = append(has.Labels, protocol.FeatureBacklog.Label())
+	}
 	tm.Mesh = clustertest.New(t, clustertest.Config{Members: nodes, Capabilities: has, Setup: func(m *clustertest.Member) {
 		if m.Index < nodes {
 			tm.nodes[m.Index] = newTestNode(t, tm, m)
@@ -99,7 +107,7 @@ func newTestNode(t *testing.T, tm *testMesh, m *clustertest.Member) *testNode {
 	repair := &fakeRepair{}
 	e, err := New(Config{
 		Cluster: m.Cluster, Store: store, Ledgers: ledger.NewStore(store, m.Logger), Replicas: replicas, Runner: runner,
-		Repair: repair, Group: m.Group, Logger: m.Logger, DiskFull: func() {},
+		Repair: repair, Group: m.Group, Logger: m.Logger, DiskFull: func() {}, Window: tm.window,
 	})
 	must(t, err)
 	replica.NewServer(replicas, e, func() *protocol.Short { return nil }, func(context.Context) bool { return false })

@@ -62,8 +62,8 @@ type job struct {
 
 	hasNoInputs  bool
 	hasLogs      bool
-	hasOtherData bool           // some result is not contained in its receipt, or there are too many
-	inline       []protocol.CID // the results of the receipts, unless hasOtherData
+	hasOtherData bool           // some result has several blocks, or there are too many
+	results      []protocol.CID // of the receipts, unless hasOtherData
 	isTracked    bool           // by repair
 
 	place        *backlog.Place // nil unless the job is in the backlog
@@ -143,7 +143,7 @@ func (l *loop) newJob(now time.Time, id protocol.CID, m *protocol.Manifest) *job
 	l.clock.SetOwn(l.Cluster.Clock.Error()) // a job may be loaded before the first tick
 	j.coordinator.SetClock(l.clock)
 	j.coordinator.SetTakeovers(&l.takeovers)
-	j.coordinator.SetVouched(l.parking.LastVouched)
+	j.coordinator.Parking().SetVouched(l.parking.LastVouched)
 	l.jobs[id] = j
 	l.open.add(j)
 	l.manifests.Store(id, m)
@@ -201,6 +201,11 @@ func (l *loop) loadJob(now time.Time, id protocol.CID, m *protocol.Manifest, sto
 
 	sortByStage(stored.Receipts)
 	l.merge(now, j, stored, true)
+	if summary != nil && !j.ended { // it may have ended, and have been evicted, since the caller read its ledger
+		current, _ := l.Ledgers.Read(l.Group.Context(), id)
+		sortByStage(current.Receipts)
+		l.merge(now, j, current, true)
+	}
 	if j.ended && len(history) > 0 {
 		j.coordinator.SetHistory(history)
 	}

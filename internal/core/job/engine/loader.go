@@ -11,6 +11,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/core/job/ledger"
 	"github.com/meshnode/meshnode/internal/core/net/rpc"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/scheduler"
@@ -57,6 +58,9 @@ func (ld *loader) ensureJobFor(ctx context.Context, id protocol.CID, from peer.I
 	if m := ld.manifest(id); m != nil {
 		return ld.checkLife(id, m)
 	}
+	if m, stored, isCataloged := ld.readCataloged(ctx, id); isCataloged {
+		return ld.loadWith(id, m, stored, from, why)
+	}
 	m, err := ld.Replicas.Manifest(ctx, id, ld.Cluster.Others([]peer.ID{from}))
 	if err != nil {
 		return err
@@ -74,19 +78,41 @@ func (ld *loader) ensureJobFor(ctx context.Context, id protocol.CID, from peer.I
 	return ld.load(id, m, from, why)
 }
 
+// readCataloged reads a job of this region that has not changed since it was last in the loop. Its signatures were
+// verified then, and checking them again would take a fifth of the time of a job that has waited.
+func (ld *loader) readCataloged(ctx context.Context, id protocol.CID) (_ *protocol.Manifest, _ ledger.Batch, ok bool) {
+	stored, err := ld.Ledgers.Read(ctx, id)
+	if err != nil || len(stored.Facts) == 0 || ld.Ledgers.IsChanged(id) {
+		return nil, ledger.Batch{}, false
+	}
+	doc, err := ld.Store.Get(ctx, id)
+	if err != nil {
+		return nil, ledger.Batch{}, false
+	}
+	m, err := protocol.ReadManifest(doc)
+	return m, stored, err == nil && ld.Cluster.IsLocal(m.Region)
+}
+
 // load adds a job to the loop, with the records that this node's disk has of it. From has mentioned the job.
 func (ld *loader) load(id protocol.CID, m *protocol.Manifest, from peer.ID, why purpose) error {
+	stored, err := ld.Ledgers.Load(ld.Group.Context(), &ld.Cluster.Seen, id)
+	if err != nil {
+		return err
+	}
+	return ld.loadWith(id, m, stored, from, why)
+}
+
+// loadWith is load for a caller that has read those records.
+func (ld *loader) loadWith(id protocol.CID, m *protocol.Manifest, stored ledger.Batch, from peer.ID, why purpose) error {
 	// The work is not wasted if the requester gives up: its retry finds the job loaded.
 	ctx := ld.Group.Context()
 	if err := cmp.Or(ld.verify.CheckSubmitter(ctx, id, m, from), ld.checkLife(id, m)); err != nil {
 		return err
 	}
-	stored, err := ld.Ledgers.Load(ctx, &ld.Cluster.Seen, id)
-	if err == nil && ld.hasCompromised(stored) && !hasEnded(id, m, stored) {
-		err = ld.deleteCompromised(ctx, id) // the merge leaves them out
-	}
-	if err != nil {
-		return err
+	if ld.hasCompromised(stored) && !hasEnded(id, m, stored) {
+		if err := ld.deleteCompromised(ctx, id); err != nil { // the merge leaves them out
+			return err
+		}
 	}
 	if err := ld.verify.StoreInlined(ctx, stored); err != nil && ctx.Err() == nil {
 		ld.Logger.Error("failed to restore the results in a ledger", "job", id, "error", err)
@@ -109,12 +135,10 @@ func (ld *loader) load(id protocol.CID, m *protocol.Manifest, from peer.ID, why 
 // loadParked loads the jobs that the backlog has asked for, in order.
 func (ld *loader) loadParked(ctx context.Context, jobs []protocol.CID) {
 	for _, id := range jobs {
-		m, err := ld.Replicas.Manifest(ctx, id, nil)
-		if err != nil { // this node's copy is damaged
-			m, err = ld.Replicas.Manifest(ctx, id, ld.Cluster.Sources(nil))
-		}
-		if err == nil {
-			err = ld.load(id, m, ld.id, forTurn)
+		err := ld.ensureJobFor(ctx, id, ld.id, forTurn)
+		if err != nil && ctx.Err() == nil {
+			_, _ = ld.Replicas.Manifest(ctx, id, ld.Cluster.Sources(nil)) // this node's copy may be damaged
+			err = ld.ensureJobFor(ctx, id, ld.id, forTurn)
 		}
 		if err == nil || ctx.Err() != nil {
 			continue

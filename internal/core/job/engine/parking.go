@@ -173,7 +173,7 @@ func (p *parking) report(now time.Time, j *job) {
 	if j.place == nil || j.closed {
 		return
 	}
-	need, _ := j.coordinator.Need(now)
+	need, _ := j.coordinator.Parking().Need(now)
 	if need == scheduler.NeedsRoom && p.Cluster.Removals() > 0 && p.isOrphan(j.plan.Manifest) { // see failStranded
 		need = scheduler.NeedsTime
 	}
@@ -189,7 +189,7 @@ func (p *parking) followQueue(j *job) (changed bool) {
 		return false
 	}
 	j.postponed = postponed
-	j.coordinator.SetPostponed(postponed)
+	j.coordinator.Parking().SetPostponed(postponed)
 	return true
 }
 
@@ -241,7 +241,7 @@ func (p *parking) parkIdle(now time.Time) {
 		if !p.onlyWaits(now, j) || holdsTasks[id] || slices.ContainsFunc(j.coordinator.Stewards(), cannotPark) {
 			continue
 		}
-		_, obstacle := j.coordinator.Need(now)
+		_, obstacle := j.coordinator.Parking().Need(now)
 		place := j.place.Parked(p.at, j.plan.Manifest, obstacle)
 		row := j.row(now)
 		row.Place = protocol.Encode(place)
@@ -265,7 +265,7 @@ func (p *parking) parkIdle(now time.Time) {
 
 // onlyWaits reports whether a job's coordinator has nothing to do that the backlog would not load it for.
 func (p *parking) onlyWaits(now time.Time, j *job) bool {
-	if j.place == nil || now.Sub(j.used) < parkAfter || j.need == scheduler.NeedsTime || !j.coordinator.Idle() {
+	if j.place == nil || now.Sub(j.used) < parkAfter || j.need == scheduler.NeedsTime || !j.coordinator.Parking().Idle() {
 		return false
 	}
 	isInUse := len(j.unwritten)+len(j.checking) > 0 || j.settling || j.unbegun != nil || j.arrivals != nil
@@ -277,7 +277,7 @@ func (p *parking) onlyWaits(now time.Time, j *job) bool {
 	case !slices.Contains(j.coordinator.Stewards(), p.id):
 		return now.Sub(j.used) >= strayAfter
 	}
-	return j.coordinator.IsLeftToLeader(now) || backlog.StartsMuchLater(p.at, j.plan.Manifest)
+	return j.coordinator.Parking().IsLeftToLeader(now) || backlog.StartsMuchLater(p.at, j.plan.Manifest)
 }
 
 // unload drops a job whose row is stored.
@@ -316,7 +316,7 @@ func (p *parking) restore(now time.Time, j *job, forTurn bool) {
 	coordinators := j.coordinator.Stewards()
 	isFirst := len(coordinators) > 0 && coordinators[0] == p.id
 	if forTurn && isFirst && !p.claimed[id] && p.isSettled(now, j.plan.Manifest.Traits().Timeouts.Takeover) {
-		p.loop.perform(now, j.coordinator.Resume(now))
+		p.loop.perform(now, j.coordinator.Parking().Resume(now))
 	}
 	if j.hasNoInputs { // the commit has placed its table on its coordinators
 		j.located = now

@@ -19,16 +19,16 @@ func hasNoInputs(m *protocol.Manifest) bool {
 	return m.Bytes == 0 && m.Tasks() <= protocol.MaxReceiptBatch && len(closure) == 1 && closure[0] == m.Stages[0].Splits
 }
 
-// noteResults records whether the results of new receipts are all contained in those.
+// noteResults records the results of new receipts, while they may all be contained in receipts.
 func (j *job) noteResults(receipts []ledger.Receipt) {
 	for _, r := range receipts {
 		onlyLinks := j.plan.Manifest.Stages[r.Body.Task.Stage].Kind == protocol.ConcatStage
-		isWhole := r.Signed.Block != nil && (onlyLinks || r.Body.Result.Codec() == protocol.CodecRaw)
-		if !isWhole || len(j.inline) == protocol.MaxReceiptBatch {
+		isOneBlock := onlyLinks || r.Body.Result.Codec() == protocol.CodecRaw
+		if !isOneBlock || len(j.results) == protocol.MaxReceiptBatch {
 			j.hasOtherData = true
 		}
 		if !j.hasOtherData {
-			j.inline = append(j.inline, r.Body.Result)
+			j.results = append(j.results, r.Body.Result)
 		}
 	}
 }
@@ -37,6 +37,10 @@ func (j *job) noteResults(receipts []ledger.Receipt) {
 func (j *job) isSelfContained() bool {
 	m, end := j.plan.Manifest, j.plan.Ended()
 	if j.hasLogs || j.hasOtherData || m.Record.Defined() || m.Policy.Memo || m.Traits().Scripts {
+		return false
+	}
+	isInline := j.plan.Ledger.Vouched(j.results)
+	if slices.ContainsFunc(j.results, func(result protocol.CID) bool { return !isInline[result] }) {
 		return false
 	}
 	needsNoInputs := end != nil && end.Kind == protocol.Final && !end.Voidable() && j.outcome() != nil
@@ -53,7 +57,7 @@ func (j *job) row(now time.Time) catalog.Row {
 func (j *job) describeData(r *catalog.Row) {
 	r.IsSelfContained = j.isSelfContained()
 	if r.IsSelfContained && j.hasNoInputs {
-		r.Roots = slices.Compact(slices.Sorted(slices.Values(append(j.plan.Manifest.Closure(), j.inline...))))
+		r.Roots = slices.Compact(slices.Sorted(slices.Values(append(j.plan.Manifest.Closure(), j.results...))))
 	}
 }
 

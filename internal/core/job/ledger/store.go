@@ -160,6 +160,12 @@ func (s *Store) Receipts(ctx context.Context, job protocol.CID) map[protocol.CID
 	return out
 }
 
+// IsChanged reports whether a job is marked as changed, or may be.
+func (s *Store) IsChanged(job protocol.CID) bool {
+	_, err := s.store.GetMeta(ChangeMark(job).Key)
+	return !errors.Is(err, storage.ErrNotFound)
+}
+
 // Jobs returns the jobs that have any record on disk.
 func (s *Store) Jobs() ([]protocol.CID, error) { return s.jobsUnder(ledgerPrefix) }
 
