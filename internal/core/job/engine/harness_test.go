@@ -81,7 +81,7 @@ func startMeshWithWindow(t *testing.T, nodes, window int) *testMesh {
 	has := protocol.Needs{Kinds: []protocol.ProgramKind{protocol.Func}, Funcs: []string{"emit@1", "hang@1", "nothing@1", "upper@1"}, Cores: 1, Memory: 1 << 30}
 	has.Labels = []string{protocol.LabelRanks, protocol.LabelRankNetwork}
 	if window > 0 {
-		has.Labels = append(has.Labels, protocol.FeatureBacklog.Label())
+		has.Labels = append(has.Labels, protocol.FeatureCalls.Label(), protocol.FeatureBacklog.Label())
 	}
 	tm.Mesh = clustertest.New(t, clustertest.Config{Members: nodes, Capabilities: has, Setup: func(m *clustertest.Member) {
 		if m.Index < nodes {

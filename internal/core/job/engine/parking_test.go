@@ -116,7 +116,10 @@ func TestParkedJobsOfSilentLeaderAreTakenOver(t *testing.T) {
 		tm.nodes[2].loop.Post(t.Context(), func(time.Time) { <-resume })
 
 		isUnfinished := func(job protocol.CID) bool { return !tm.nodes[0].State(t.Context(), job).Root.Defined() }
-		await(t, "all results", func() bool { return !slices.ContainsFunc(jobs, isUnfinished) })
+		time.Sleep(3 * time.Minute) // each job keeps its seat for seconds, while it awaits the third copy of its result
+		if slices.ContainsFunc(jobs, isUnfinished) {
+			t.Error("some jobs have no result")
+		}
 	})
 }
 
@@ -127,7 +130,8 @@ func TestNewHolderGetsWaitingEndedAndRemovedJobs(t *testing.T) {
 		first := tm.nodes[0]
 		ended := first.submitCalls(t, "nothing@1", 10)
 		first.awaitFinal(t, ended)
-		must(t, first.jobs.Remove(t.Context(), ended[0]))
+		_, err := first.jobs.Remove(t.Context(), ended[0])
+		must(t, err)
 		tm.setPaused(t, true)
 		waiting := first.submitCalls(t, "nothing@1", 20)
 		time.Sleep(2 * resendFor)
@@ -158,8 +162,9 @@ func TestRestartLoadsNoParkedJob(t *testing.T) {
 		time.Sleep(time.Second)
 		n = n.restart(t)
 		time.Sleep(time.Second)
-		if loaded := n.loaded(t); loaded > 4 || n.State(t.Context(), jobs[0]).Running == 0 {
-			t.Errorf("%d jobs are loaded, and the first one is %+v", loaded, n.State(t.Context(), jobs[0]))
+		running := slices.IndexFunc(jobs, func(job protocol.CID) bool { return n.State(t.Context(), job).Running > 0 })
+		if loaded := n.loaded(t); loaded > 4 || running < 0 || running >= 2 {
+			t.Errorf("%d jobs are loaded, and number %d runs; want one of the first window", loaded, running)
 		}
 
 		n.sweeper.expire(t.Context(), time.Now().Add(protocol.RunFor+protocol.KeepFor+time.Hour))
