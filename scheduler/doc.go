@@ -66,6 +66,7 @@
 //   - The runs of two sides of a partition: rivals.go stops one, reopen.go objects to a failure, and
 //     premature.go waits for the result of a success.
 //   - Explanations: waiting.go and history.go.
+//   - What a node asks in order to keep a long queue on its disk: postpone.go.
 //
 // # Packages below this one
 //
