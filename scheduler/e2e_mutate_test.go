@@ -61,7 +61,7 @@ func TestCheckersCatchMergeMutationsWithRanks(t *testing.T) {
 	}{
 		{endsWithoutVerdicts, "I17", 113},
 		{neverReopen, "I18", 18},
-		{firstRanksKeepQuiet, "I18", 116822},
+		{firstRanksKeepQuiet, "I18", 463337},
 		{latestRunWins, "I18", 41},
 		{rivalsGoOn, "I19", 204},
 		{allStationary, "I21", 38},

@@ -92,7 +92,8 @@ func (s *Sums) count(m *Members, r *Row, n int) {
 	}
 
 	hasResult := r.IsSelfContained && r.Phase == protocol.PhaseSucceeded && !r.Removed
-	if hasResult && isHolder && len(holders) < r.Copies && m.Portables.Stewards(r.Job, 1, holders)[0] == m.Self {
+	isShort := hasResult && len(holders) < r.Copies
+	if isShort && isHolder && m.Portables.Stewards(r.Job, 1, holders)[0] == m.Self {
 		s.Short[len(holders)] += int32(n)
 	}
 }

@@ -172,7 +172,8 @@ func (l *loop) tickInterval(quietTicks int) time.Duration {
 func (l *loop) onlyRuns() bool {
 	running, _ := l.worker.Load()
 	mayTakeMore := running < l.Cluster.Capabilities().Cores
-	if mayTakeMore || l.messagesPending() || l.worker.Waiting() || l.parking.IsRanking() {
+	hasQueue := l.worker.Waiting() || l.parking.IsRanking()
+	if mayTakeMore || l.messagesPending() || hasQueue {
 		return false
 	}
 	for j := range l.open.all() {
@@ -220,7 +221,8 @@ func (l *loop) now() time.Time {
 
 // busy reports whether a timeout may expire soon.
 func (l *loop) busy() bool {
-	return l.needsTicks() || l.messagesPending() || l.worker.Waiting() || l.parking.Busy(l.parking.at)
+	hasQueue := l.worker.Waiting() || l.parking.Busy(l.parking.at)
+	return hasQueue || l.needsTicks() || l.messagesPending()
 }
 
 func (l *loop) hasOpenJobs() bool { return len(l.open.byID) > 0 || l.parking.Len() > 0 }

@@ -150,8 +150,11 @@ func (p *parking) tick(now time.Time) {
 
 // add enters a loaded job, once it is committed.
 func (p *parking) add(j *job) {
+	if j.place != nil || j.plan.Ledger.Fact(protocol.Committed) == nil {
+		return
+	}
 	m := j.plan.Manifest
-	if j.place != nil || j.plan.Ledger.Fact(protocol.Committed) == nil || !backlog.Takes(m) || !p.Cluster.IsLocal(j.home) {
+	if !backlog.Takes(m) || !p.Cluster.IsLocal(j.home) {
 		return
 	}
 	j.place = new(backlog.PlaceOf(m))
@@ -265,12 +268,14 @@ func (p *parking) parkIdle(now time.Time) {
 
 // onlyWaits reports whether a job's coordinator has nothing to do that the backlog would not load it for.
 func (p *parking) onlyWaits(now time.Time, j *job) bool {
-	if j.place == nil || now.Sub(j.used) < parkAfter || j.need == scheduler.NeedsTime || !j.coordinator.Parking().Idle() {
+	if j.place == nil || now.Sub(j.used) < parkAfter {
 		return false
 	}
-	isInUse := len(j.unwritten)+len(j.checking) > 0 || j.settling || j.unbegun != nil || j.arrivals != nil
+	isUnderway := j.need == scheduler.NeedsTime || !j.coordinator.Parking().Idle()
+	awaitsDisk := len(j.unwritten) > 0 || j.arrivals != nil
+	awaitsPeers := len(j.checking) > 0 || j.settling || j.unbegun != nil
 	switch {
-	case isInUse:
+	case isUnderway || awaitsDisk || awaitsPeers:
 		return false
 	case j.coordinator.Acting():
 		return (j.postponed || j.need == scheduler.NeedsChange) && !p.loop.hasChores(now, j)
@@ -315,7 +320,8 @@ func (p *parking) restore(now time.Time, j *job, forTurn bool) {
 
 	coordinators := j.coordinator.Stewards()
 	isFirst := len(coordinators) > 0 && coordinators[0] == p.id
-	if forTurn && isFirst && !p.claimed[id] && p.isSettled(now, j.plan.Manifest.Traits().Timeouts.Takeover) {
+	isUntouched := forTurn && !p.claimed[id]
+	if isFirst && isUntouched && p.isSettled(now, j.plan.Manifest.Traits().Timeouts.Takeover) {
 		p.loop.perform(now, j.coordinator.Parking().Resume(now))
 	}
 	if j.hasNoInputs { // the commit has placed its table on its coordinators

@@ -57,8 +57,9 @@ func (e *Engine) states(ctx context.Context, jobs []protocol.CID) []*protocol.Jo
 		if states[i] == nil {
 			states[i] = e.storedState(ctx, id, parked[i])
 		}
-		// The coordinator of an ended job no longer follows the members.
-		if st := states[i]; st != nil && (st.State.Ended() || parked[i] != nil) && e.Cluster.IsLocal(st.Region) {
+		st := states[i]
+		lacksCoordinator := st != nil && (st.State.Ended() || parked[i] != nil) // which would follow the members
+		if lacksCoordinator && e.Cluster.IsLocal(st.Region) {
 			st.Stewards = e.Cluster.PortableCoordinators().Stewards(id, st.Wanted, storing())
 		}
 	}

@@ -16,7 +16,8 @@ import (
 // hasNoInputs reports whether a job reads nothing but a small table of empty splits.
 func hasNoInputs(m *protocol.Manifest) bool {
 	closure := m.Closure()
-	return m.Bytes == 0 && m.Tasks() <= protocol.MaxReceiptBatch && len(closure) == 1 && closure[0] == m.Stages[0].Splits
+	hasOnlyTable := len(closure) == 1 && closure[0] == m.Stages[0].Splits
+	return hasOnlyTable && m.Bytes == 0 && m.Tasks() <= protocol.MaxReceiptBatch
 }
 
 // noteResults records the results of new receipts, while they may all be contained in receipts.
@@ -36,7 +37,8 @@ func (j *job) noteResults(receipts []ledger.Receipt) {
 // isSelfContained implements catalog.Row.IsSelfContained.
 func (j *job) isSelfContained() bool {
 	m, end := j.plan.Manifest, j.plan.Ended()
-	if j.hasLogs || j.hasOtherData || m.Record.Defined() || m.Policy.Memo || m.Traits().Scripts {
+	keepsMore := m.Record.Defined() || m.Policy.Memo || m.Traits().Scripts
+	if keepsMore || j.hasLogs || j.hasOtherData {
 		return false
 	}
 	isInline := j.plan.Ledger.Vouched(j.results)
