@@ -47,11 +47,21 @@ type Policy struct {
 
 // manifest returns a job's manifest, or nil if it is not on this node.
 func (p *Policy) manifest(ctx context.Context, job protocol.CID) *protocol.Manifest {
+	return p.manifestOf(ctx, job, nil)
+}
+
+// manifestOf is like manifest for a caller that has the job's summary, which is nil unless the job has ended. The
+// manifest of an ended job was verified when the job was loaded, so its signature is not verified again.
+func (p *Policy) manifestOf(ctx context.Context, job protocol.CID, summary *ledger.Summary) *protocol.Manifest {
 	doc, err := p.Store.Get(ctx, job)
 	if err != nil {
 		return nil
 	}
-	m, err := p.Cluster.Seen.OpenManifest(doc)
+	open := protocol.ReadManifest
+	if summary == nil {
+		open = p.Cluster.Seen.OpenManifest
+	}
+	m, err := open(doc)
 	if err != nil {
 		return nil
 	}
@@ -64,7 +74,8 @@ func (p *Policy) Items(ctx context.Context, job protocol.CID) (needed []schedule
 	if err != nil {
 		return nil, nil, err
 	}
-	j := jobData{id: job, manifest: p.manifest(ctx, job), records: records, summary: p.Summary(ctx, job), now: p.Cluster.Clock.Now()}
+	summary := p.Summary(ctx, job)
+	j := jobData{id: job, manifest: p.manifestOf(ctx, job, summary), records: records, summary: summary, now: p.Cluster.Clock.Now()}
 	j.dropped = dropped
 	_, j.untrusted = p.byResult(j.manifest, records)
 	_, released := p.Ledgers.Released(job)
@@ -233,7 +244,7 @@ func (p *Policy) Keep(ctx context.Context, job protocol.CID, kept *storage.Kept)
 	released = released || isFreed(summary)
 	kept.Roots = append(kept.Roots, outcome.Parts...)
 	kept.Alone = append(kept.Alone, outcome.Joins...)
-	m := p.manifest(ctx, job)
+	m := p.manifestOf(ctx, job, summary)
 	switch {
 	case m != nil && !released:
 		tables, _ := replica.TableBlocks(ctx, p.Store, m) // as in Items
@@ -320,7 +331,8 @@ func (p *Policy) release(ctx context.Context, job protocol.CID) (decided bool) {
 	if _, released := p.Ledgers.Released(job); released {
 		return true
 	}
-	s, m := p.Summary(ctx, job), p.manifest(ctx, job)
+	s := p.Summary(ctx, job)
+	m := p.manifestOf(ctx, job, s)
 	if keepsNothing := s.Removed() || isFreed(s); keepsNothing {
 		return true
 	}

@@ -275,3 +275,22 @@ func TestJobWithFailedTasksKeepsItsInputsForAWeek(t *testing.T) {
 		t.Error("a job that has succeeded never reopens")
 	}
 }
+
+func TestManifestIsVerifiedUntilJobHasEnded(t *testing.T) {
+	p, job, _ := scenario{copies: 1}.setUp(t)
+	doc, err := p.Store.Get(t.Context(), job)
+	jobtest.Must(t, err)
+	var signed protocol.Signed
+	jobtest.Must(t, protocol.Decode(doc, &signed))
+	signed.Sig = make([]byte, len(signed.Sig))
+	doc = protocol.Encode(signed)
+	job = protocol.JobID(doc)
+	jobtest.Must(t, p.Store.Put(t.Context(), job, doc))
+
+	if p.manifestOf(t.Context(), job, nil) != nil {
+		t.Error("accepted the invalid signature of a job that has not ended")
+	}
+	if p.manifestOf(t.Context(), job, &ledger.Summary{End: protocol.Final}) == nil {
+		t.Error("verified the signature of an ended job again")
+	}
+}
