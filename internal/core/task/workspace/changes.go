@@ -18,6 +18,9 @@ import (
 // maxChanged bounds the changed entries that a search examines.
 const maxChanged = 10_000
 
+// cacheTag is the file with which a directory declares itself a cache.
+const cacheTag = "CACHEDIR.TAG"
+
 // Untouched reports whether a file, a link or a directory is an input with the content and mode that the
 // task found. It ignores the entries of a directory.
 func (d *Dir) Untouched(name string, now fs.FileInfo) bool {
@@ -86,11 +89,28 @@ func IsTaggedCache(local string, e filetree.Entry) bool {
 	if !e.Mode.IsDir() || !strings.HasPrefix(path.Base(e.Name), ".") {
 		return false
 	}
-	_, err := os.Lstat(filepath.Join(local, "CACHEDIR.TAG"))
+	_, err := os.Lstat(filepath.Join(local, cacheTag))
 	return err == nil
 }
 
-// Changed returns the first entries that the task created or changed, except for those that are in
+// isNamedCache reports whether an entry's own name says that it is a cache, as .pytest_cache does.
+func isNamedCache(name string) bool {
+	base := path.Base(name)
+	return base == "__pycache__" || strings.HasPrefix(base, ".") && strings.Contains(base, "cache")
+}
+
+// InCache reports whether an entry is a cache or is in one, even if the task got it as an input.
+func (d *Dir) InCache(name string) bool {
+	for ; name != "."; name = path.Dir(name) {
+		isTagged := strings.HasPrefix(path.Base(name), ".") && d.entries[path.Join(name, cacheTag)] != nil
+		if isTagged || isNamedCache(name) {
+			return true
+		}
+	}
+	return false
+}
+
+// Changed returns the first entries that the task created or changed, except for caches and those that are in
 // returned. A new directory counts only if it is empty, because otherwise its entries say more. Complete
 // reports that there are no others.
 func (d *Dir) Changed(returned map[string]bool, limit int) (names []string, complete bool) {
@@ -100,7 +120,7 @@ func (d *Dir) Changed(returned map[string]bool, limit int) (names []string, comp
 		switch {
 		case now.Name == "." || returned[now.Name]:
 			return filetree.Descend
-		case isNew && (IsCache(now.Name) || IsTaggedCache(d.local(now.Name), now)):
+		case isNew && IsCache(now.Name), isNamedCache(now.Name), IsTaggedCache(d.local(now.Name), now):
 			return filetree.Skip
 		case d.untouched(now.Name, now.Stamp):
 			return filetree.Descend
@@ -162,6 +182,20 @@ func (d *Dir) Input(name string) *shellcmd.Version {
 		return e.version()
 	}
 	return nil
+}
+
+// Head returns the first bytes of an input that is a regular file. The task must not have started.
+func (d *Dir) Head(name string, limit int64) (text string, found bool) {
+	if e := d.entries[name]; !e.isInput() || !e.IsRegular() {
+		return "", false
+	}
+	f, err := os.Open(d.local(name))
+	if err != nil {
+		return "", false
+	}
+	defer f.Close()
+	head, err := io.ReadAll(io.LimitReader(f, limit))
+	return string(head), err == nil
 }
 
 // Original is like Input, but also knows the inputs that restored files have replaced.

@@ -5,6 +5,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -167,6 +168,28 @@ func TestTaggedCachesAreNoChanges(t *testing.T) {
 	must(t, cmd.Run())
 	if created, _ := Created(dir, 9); fmt.Sprint(created) != "[p/.results/r p/target/CACHEDIR.TAG]" {
 		t.Errorf("the changes are %s", created)
+	}
+}
+
+func TestCachesThatWereSentAreNoChanges(t *testing.T) {
+	var files []shellcmd.File
+	for _, name := range []string{".tool/CACHEDIR.TAG", ".tool/state", "p/.pytest_cache/v", "p/__pycache__/a.pyc", ".env", ".results/r"} {
+		files = append(files, shellcmd.File{Name: name, Size: 8})
+	}
+	s := newSlot(t, files...)
+	s.open("key")
+	must(t, s.Seal())
+	for _, f := range files {
+		must(t, os.WriteFile(s.local(f.Name), []byte("new"), 0o600))
+	}
+	changed, _ := s.Changed(nil, 9)
+	if fmt.Sprint(changed) != "[.env .results/r]" {
+		t.Errorf("the changes are %s", changed)
+	}
+	for _, f := range files {
+		if got := s.InCache(f.Name); got == slices.Contains(changed, f.Name) {
+			t.Errorf("InCache(%q) = %v", f.Name, got)
+		}
 	}
 }
 

@@ -59,10 +59,12 @@ func returnRemovals(e *shellcmd.Command, dir *workspace.Dir, w *shellcmd.ReportW
 	var others []string
 	for _, name := range slices.Backward(removed) { // entries before their parents
 		as, selected := e.RemovalAs(name, removed)
-		if !selected {
+		if selected {
+			if err := w.File(shellcmd.File{Name: as, Removed: true, Was: dir.Original(name)}, nil); err != nil {
+				return err
+			}
+		} else if !dir.InCache(name) {
 			others = append(others, name)
-		} else if err := w.File(shellcmd.File{Name: as, Removed: true, Was: dir.Original(name)}, nil); err != nil {
-			return err
 		}
 	}
 	slices.Reverse(others)
