@@ -57,7 +57,7 @@ func (h *Helper) Open(p *Policy, dir string, l rootfs.Layout) (_ *Box, err error
 	b := &Box{
 		policy: p, layout: l, joins: make(chan func()), closed: make(chan struct{}),
 		parent: parent, workDir: dir, home: HomeDir(dir),
-		tmp: filepath.Join(parent, "tmp"), scratch: filepath.Join(parent, scratchName), shm: filepath.Join(parent, "shm"),
+		tmp: filepath.Join(parent, tempName), scratch: filepath.Join(parent, scratchName), shm: filepath.Join(parent, shmName),
 	}
 	defer func() {
 		if err != nil {

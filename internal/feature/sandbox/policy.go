@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	"github.com/meshnode/meshnode/internal/core/task/shellcmd"
 	"github.com/meshnode/meshnode/internal/feature/sandbox/overlay"
 	"github.com/meshnode/meshnode/internal/feature/sandbox/pathset"
 )
@@ -91,23 +92,34 @@ func (p *Policy) readable(path string) bool {
 // A confined command runs in a directory whose parent belongs to its helper. Its other directories
 // are in that parent too, so that it can move files between them.
 
-// scratchName is the directory beside a command's own that appears as both /tmp and /var/tmp.
-const scratchName = "scratch"
+// The directories beside a command's own. The Python package looks for lost files in them by these names.
+const (
+	homeName    = "home"
+	tempName    = "tmp"     // $TMPDIR
+	scratchName = "scratch" // appears as both /tmp and /var/tmp
+	shmName     = "shm"     // appears as /dev/shm
+)
 
-// ScratchDir holds what a command with namespaces writes below Path. Its Name is relative to the parent of the
+// ScratchDir holds what a confined command writes below Path. Its Name is relative to the parent of the
 // command's directory.
 type ScratchDir struct{ Name, Path string }
 
-// ScratchDirs returns those for /tmp and /var/tmp. They may not exist.
+// ScratchDirs returns those for /tmp, /var/tmp, $TMPDIR and /dev/shm. They may not exist.
 func ScratchDirs(inImage bool) []ScratchDir {
+	dirs := []ScratchDir{{scratchName, "/tmp"}}
 	if inImage {
-		return []ScratchDir{{overlay.WritesTo("/tmp"), "/tmp"}, {overlay.WritesTo("/var/tmp"), "/var/tmp"}}
+		dirs = []ScratchDir{{overlay.WritesTo("/tmp"), "/tmp"}, {overlay.WritesTo("/var/tmp"), "/var/tmp"}}
 	}
-	return []ScratchDir{{scratchName, "/tmp"}}
+	return append(dirs, ScratchDir{tempName, shellcmd.TempDir}, ScratchDir{shmName, "/dev/shm"})
+}
+
+// IsBoxDir reports whether an entry beside a confined command's directory belongs to its sandbox.
+func IsBoxDir(name string) bool {
+	return slices.Contains([]string{homeName, tempName, scratchName, shmName}, name) || overlay.IsWriteDir(name)
 }
 
 // HomeDir returns the home directory of a confined command that runs in dir.
-func HomeDir(dir string) string { return filepath.Join(filepath.Dir(dir), "home") }
+func HomeDir(dir string) string { return filepath.Join(filepath.Dir(dir), homeName) }
 
 // Resolve returns an absolute path without symbolic links, as a Policy needs.
 func Resolve(path string) (string, error) {

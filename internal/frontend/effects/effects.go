@@ -24,6 +24,8 @@ import (
 // they did not get there.
 type Lost struct {
 	Modules launcher.ModuleNotices // the caller writes the commands' standard error to it
+	// ChangesNodes means that the commands are meant to change their nodes' own files, as with each --nonall.
+	ChangesNodes bool
 
 	commands int
 	first    *shellcmd.Outcome // of the command with the lowest number
@@ -40,6 +42,9 @@ func (l *Lost) Add(end *shellcmd.Outcome, args []bundle.Path) {
 	for _, text := range end.Warnings {
 		l.warnings.add(text)
 	}
+	if !l.ChangesNodes {
+		end = withNodeFiles(end)
+	}
 	if end.LostEffects() == "" {
 		return
 	}
@@ -54,6 +59,18 @@ func (l *Lost) Add(end *shellcmd.Outcome, args []bundle.Path) {
 	if isFirst {
 		l.first, l.args = end, args
 	}
+}
+
+// withNodeFiles returns an outcome whose Left also has the files on the worker that this machine cannot see.
+func withNodeFiles(end *shellcmd.Outcome) *shellcmd.Outcome {
+	extended := *end
+	extended.Left = slices.Clip(end.Left)
+	for _, f := range end.OnNode {
+		if !f.Origin.IsAt(f.Path) {
+			extended.Left = append(extended.Left, f.Path)
+		}
+	}
+	return &extended
 }
 
 // IsOfScripts reports whether it has something that only scripts report.
@@ -99,12 +116,17 @@ func (l *Lost) Print(w io.Writer) {
 		text += fmt.Sprintf(", and %s also changed files there", quantity.Count(l.commands-1, "more command"))
 	}
 	hint := "commands work on copies, so the files on this machine remain"
-	if len(l.first.Left) > 0 && path.IsAbs(l.first.Left[0]) {
-		hint = "write results to the working directory and name them with --return, and write temporary files to $TMPDIR"
+	if len(l.first.Left) > 0 && isOutside(l.first.Left[0]) {
+		hint = "write results to the working directory and name them with --return, and remove temporary files"
 	} else if len(l.first.Left) > 0 {
 		hint = "commands work on copies; to get such files back, add --return " + shellword.Quote(returnPattern(l.args, l.first.Left[0]))
 	}
 	fmt.Fprintf(w, "meshnode: warning: %s\nhint: %s\n", text, termtext.Printable(hint))
+}
+
+// isOutside reports whether a name in Outcome.Left is in a directory from which --return cannot take files.
+func isOutside(name string) bool {
+	return path.IsAbs(name) || strings.HasPrefix(name, shellcmd.HomePrefix) || strings.HasPrefix(name, shellcmd.TempDir)
 }
 
 // returnPattern generalizes the name of an output file to a value of --return for all commands.

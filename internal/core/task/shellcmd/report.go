@@ -38,7 +38,18 @@ type Outcome struct {
 	Kept bool `cbor:"32,keyasint,omitempty"`
 	// Blame is set only for a script with ranks.
 	Blame Blame `cbor:"33,keyasint,omitempty"`
+	// OnNode lists the first few files that the command wrote to its node's own directories.
+	OnNode []NodeFile `cbor:"34,keyasint,omitempty"`
 }
+
+// NodeFile is a file or a directory that stays on a worker. A client that shares the worker's disk has it too.
+type NodeFile struct {
+	Path   string `cbor:"1,keyasint"` // absolute
+	Origin Origin `cbor:"2,keyasint"`
+}
+
+// TempDir stands for a sandbox's temporary directory in the names of Outcome.Left.
+const TempDir = "$TMPDIR"
 
 // maxShown limits the length of the command in a report.
 const maxShown = 200

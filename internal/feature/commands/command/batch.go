@@ -94,6 +94,7 @@ func (h *handler) runBatchCommand(t *task, e *shellcmd.Command, in *bufio.Reader
 	if filepath.IsAbs(e.Dir) { // a directory of the node, where the command's changes persist
 		root = dir
 	}
+	named := h.namedNodeFiles(t, e)
 	end.Started = time.Now()
 	log := &shellcmd.Transcript{W: t.Stderr, Command: e.Command}
 	var r subprocess.Result
@@ -121,8 +122,10 @@ func (h *handler) runBatchCommand(t *task, e *shellcmd.Command, in *bufio.Reader
 		return t.sandboxFailure("reading the files to return", err)
 	}
 	clean = !r.Retire
+	h.noteNodeFiles(t, named, &end)
 	h.notePlaces(t, &end)
 	t.noteWorkDir(e, &end)
+	t.noteImageWrites(&end)
 	redactNames(&end, t.Redact)
 	if end.Failed() {
 		r.FailedCommands = 1

@@ -17,8 +17,8 @@ import (
 // An entry point starts in its image's WORKDIR only if the job sends and returns no files. Those are in the
 // task's directory, so it starts there otherwise.
 
-// scratchDirs hold no results, even if the WORKDIR is the root directory.
-var scratchDirs = []string{"tmp", "run", "var"}
+// systemDirs hold installed software and its state, or are searched by leftInScratch.
+var systemDirs = []string{"/bin", "/etc", "/lib", "/lib64", "/opt", "/run", "/sbin", "/tmp", "/usr", "/var"}
 
 // entryWords returns the program and arguments of a text that runs the entry point. A nil Image has none.
 func (i *Image) entryWords(text string) (words []string, isEntry bool) {
@@ -73,33 +73,60 @@ func (t *task) noteWorkDir(e *shellcmd.Command, end *shellcmd.Outcome) {
 	if dir == "" {
 		return
 	}
-	warn := func(format string, args ...any) {
-		end.Warnings = append(end.Warnings, strings.ToValidUTF8(fmt.Sprintf(format, args...), "?"))
-	}
 	words, _ := t.Image.entryWords(e.Command)
 	if len(words) > 0 && t.entryDir == "" && end.Failed() {
-		warn("the entry point ran in the task's directory, because the job sends or returns files; to run it in its WORKDIR, "+
+		text := fmt.Sprintf("the entry point ran in the task's directory, because the job sends or returns files; to run it in its WORKDIR, "+
 			"with those files in $OLDPWD, submit this command without --entrypoint: -- %s",
 			shellcmd.Abbreviate(quoteWord(shellCode(dir, words))))
-	}
-	if dir == "/" && t.entryDir == "" { // any change to the image would count
-		return
-	}
-	if lost := t.writtenBelow(dir); len(lost) > 0 {
-		warn("the command wrote %s in its image, which is discarded; to keep files, write them to the task's directory "+
-			"and name them with --return, which also makes an entry point start there", listPaths(lost))
+		end.Warnings = append(end.Warnings, strings.ToValidUTF8(text, "?"))
 	}
 }
 
-// writtenBelow returns the files that the current command has written in a directory of its image, except for caches.
-func (t *task) writtenBelow(dir string) []string {
-	_, target, err := pathset.ResolveIn(t.Image.Root, dir)
-	if err != nil {
+// noteImageWrites warns about the files that a command has written in its image's WORKDIR, or outside the
+// system's directories.
+func (t *task) noteImageWrites(end *shellcmd.Outcome) {
+	if t.Image == nil {
+		return
+	}
+	covered := slices.Concat(systemDirs, t.placement.Placed) // other searches report the writes there, if any
+	for _, s := range t.placement.Scaffolds {
+		covered = append(covered, s.Path)
+	}
+	if t.imageHome.isUsed() {
+		covered = append(covered, t.imageHome.path)
+	}
+	var lost []string
+	if dir := t.Image.workDir(); dir != "" && dir != "/" {
+		lost = t.writtenBelow(dir, nil)
+		covered = append(covered, dir)
+	}
+	lost = append(lost, t.writtenBelow("/", covered)...)
+	if len(lost) == 0 {
+		return
+	}
+	text := fmt.Sprintf("the command wrote %s in its image, which is discarded; to keep files, write them to the task's "+
+		"directory and name them with --return, which also makes an entry point start there", listPaths(lost))
+	end.Warnings = append(end.Warnings, strings.ToValidUTF8(text, "?"))
+}
+
+// writtenBelow returns the files that the current command has written in a directory of its image, except for caches
+// and for those below the skipped paths.
+func (t *task) writtenBelow(dir string, skipped []string) []string {
+	resolve := func(name string) string {
+		_, target, _ := pathset.ResolveIn(t.Image.Root, name) // a path that cannot be resolved has no files
+		return target
+	}
+	target := resolve(dir)
+	if target == "" {
 		return nil
 	}
+	var targets []string
+	for _, name := range skipped {
+		targets = append(targets, name, resolve(name))
+	}
 	return overlay.Written(t.ownDir(), target, func(name string) bool {
-		isScratch := target == "/" && slices.Contains(scratchDirs, name)
-		return isScratch || workspace.IsCache(name) || t.imageHome.isDotFile(path.Join(dir, name))
+		isHidden := strings.HasPrefix(path.Base(name), ".") && (dir == "/" || t.imageHome.isDotFile(path.Join(dir, name)))
+		return isHidden || workspace.IsCache(name) || slices.Contains(targets, path.Join(target, name))
 	})
 }
 

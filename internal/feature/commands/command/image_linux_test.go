@@ -307,6 +307,7 @@ func TestSandboxImageEntryPoint(t *testing.T) {
 		}{
 			{shellcmd.Command{Command: writes.Command}, "wrote /app/out in its image"},
 			{shellcmd.Command{Command: "cd /app && echo >out"}, "wrote /app/out in its image"},
+			{shellcmd.Command{Command: "mkdir -p /results/.cache; echo >/results/.cache/a; echo >/results/b; echo >/etc/c"}, "wrote /results/b in"},
 			{shellcmd.Command{Command: shellcmd.EntryCommand([]string{"./main"}), Returns: []string{"out"}}, "-- 'cd /app && sh -c ./main'"},
 			{shellcmd.Command{Command: shellcmd.EntryCommand([]string{"mkdir __pycache__; echo >__pycache__/a; echo >/tmp/a; false"})}, ""},
 		} {

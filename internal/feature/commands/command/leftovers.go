@@ -34,7 +34,7 @@ func (f leftover) keptName() string {
 	if path.IsAbs(f.name) {
 		return "_" + f.name
 	}
-	return strings.NewReplacer("../", "_/", "~/", "_home/").Replace(f.name)
+	return strings.NewReplacer("../", "_/", "~/", "_home/", shellcmd.TempDir+"/", "_tmp/").Replace(f.name)
 }
 
 // noteEffects records in end what the command wrote, apart from the files that it has returned. It
@@ -125,5 +125,8 @@ func redactNames(end *shellcmd.Outcome, secrets []string) {
 		for i, name := range names {
 			names[i] = redact.String(name, secrets)
 		}
+	}
+	for i, f := range end.OnNode {
+		end.OnNode[i].Path = redact.String(f.Path, secrets)
 	}
 }

@@ -14,19 +14,23 @@ import (
 	"github.com/meshnode/meshnode/internal/feature/sandbox/rootfs"
 )
 
-// The /tmp of a sandbox or an image vanishes with its command. Programs keep their temporary files in $TMPDIR,
-// which is elsewhere, so a file that remains in /tmp was put there by name, and may be a result.
+// The /tmp, /dev/shm and $TMPDIR of a sandbox or an image vanish with its command, so a file that remains there may
+// be a lost result. Python's workers apply the same rule; see is_state in outside_writes.py.
 
-// temporaryNames match the entries of /tmp that belong to programs which ignore $TMPDIR, or that say what they are.
+// temporaryNames match the entries of those directories that belong to tools, or that say what they are.
 var temporaryNames = []string{
 	".*", "tmp*", "*.tmp", "*.lock", "*.pid", "*.so", "hsperfdata_*", "ray", "spark-*", "blockmgr-*", "ompi.*", "prte.*",
+	"meshnode-*", "sem.*", "psm_*", "torch_*", "nccl-*", "*_segment.*", "mpich_*", "ucx_*", "__KMP_*", "PostgreSQL.*",
 }
+
+// unquoter turns "${TMPDIR}"/out into $TMPDIR/out.
+var unquoter = strings.NewReplacer(`"`, "", "${TMPDIR}", shellcmd.TempDir, "${TMPDIR:-/tmp}", shellcmd.TempDir)
 
 // maxScratchEntries bounds the entries that a search of one directory examines.
 const maxScratchEntries = 2 * maxLeftovers
 
-// leftInScratch returns the first files that a command with a sandbox has left in /tmp, /var/tmp and its image's
-// home. Complete reports that there are no others.
+// leftInScratch returns the first files that a command with a sandbox has left in its temporary directories,
+// beside its own directory, and in its image's home. Complete reports that there are no others.
 func (t *task) leftInScratch(e *shellcmd.Command, limit int) (left []leftover, complete bool) {
 	root, err := os.OpenRoot(t.ownDir()) // the command may have replaced its entries with links
 	if err != nil {
@@ -35,7 +39,8 @@ func (t *task) leftInScratch(e *shellcmd.Command, limit int) (left []leftover, c
 	defer root.Close()
 
 	complete = true
-	for _, dir := range append(t.homeWrites(), sandbox.ScratchDirs(t.Image != nil)...) {
+	beside := sandbox.ScratchDir{Name: ".", Path: e.FromWorkDir("..")}
+	for _, dir := range slices.Concat(t.homeWrites(), sandbox.ScratchDirs(t.Image != nil), []sandbox.ScratchDir{beside}) {
 		visited := 0
 		_ = fs.WalkDir(root.FS(), dir.Name, func(name string, entry fs.DirEntry, err error) error { // it returns no error
 			if err != nil || name == dir.Name {
@@ -47,8 +52,8 @@ func (t *task) leftInScratch(e *shellcmd.Command, limit int) (left []leftover, c
 				return fs.SkipAll
 			}
 
-			seen := dir.Path + strings.TrimPrefix(name, dir.Name)
-			skipped := t.isScaffold(seen) || t.isTemporary(e, dir.Path, seen)
+			seen := path.Join(dir.Path, strings.TrimPrefix(name, dir.Name+"/"))
+			skipped := t.isProvided(name) || t.isScaffold(seen) || t.isTemporary(e, dir.Path, seen, entry.IsDir())
 			if skipped && entry.IsDir() {
 				return fs.SkipDir
 			}
@@ -67,18 +72,31 @@ func hasData(entry fs.DirEntry) bool {
 	return err == nil && info.Mode().IsRegular() && info.Size() > 0
 }
 
+// isProvided reports whether an entry of the task's own directory was created by its node.
+func (t *task) isProvided(name string) bool {
+	dir := filepath.Base(t.Dir)
+	return name == dir || name == dir+stagingSuffix || sandbox.IsBoxDir(name)
+}
+
 // isScaffold reports whether handleStrays covers a directory.
 func (t *task) isScaffold(dir string) bool {
 	return slices.ContainsFunc(t.placement.Scaffolds, func(s rootfs.Scaffold) bool { return s.Path == dir })
 }
 
 // isTemporary reports whether a path below the directory top is no result. One that the command names may be.
-func (t *task) isTemporary(e *shellcmd.Command, top, name string) bool {
+func (t *task) isTemporary(e *shellcmd.Command, top, name string, isDir bool) bool {
 	if rest, inHome := strings.CutPrefix(name, shellcmd.HomePrefix); inHome {
 		return workspace.IsCache(rest)
 	}
-	if strings.Contains(e.Command, name) {
+	if _, isSlurm := shellcmd.LookupEnv(e.Env, "SLURM_JOB_ID"); isSlurm && top == shellcmd.TempDir {
+		return true // such scripts copy their inputs there, and rely on Slurm to remove them
+	}
+	if strings.Contains(unquoter.Replace(e.Command), name) {
 		return false
+	}
+	isForTools := top == shellcmd.TempDir || top == "/dev/shm" // countless tools keep a subdirectory there
+	if isForTools && isDir && path.Dir(name) == top {
+		return true
 	}
 	if chosen, _ := shellcmd.LookupEnv(t.Env, "TMPDIR"); path.Clean(chosen) == path.Dir(name) {
 		return true

@@ -13,6 +13,9 @@ const (
 	workName  = "image.work"
 )
 
+// IsWriteDir reports whether a mount creates an entry of this name in its scratch.
+func IsWriteDir(name string) bool { return name == upperName || name == workName }
+
 // maxVisited bounds the entries that Written looks at.
 const maxVisited = 10_000
 
