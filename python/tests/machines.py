@@ -9,6 +9,7 @@ import subprocess
 import sys
 import tempfile
 import time
+import unittest
 from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import Callable
@@ -38,6 +39,7 @@ def unshare() -> tuple[str, ...]:
     return ()
 
 
+@functools.cache
 def sandbox_refusal() -> str:
     """Returns why a node cannot start with --sandbox on this machine, or ""."""
     with tempfile.TemporaryDirectory() as folder, tempfile.TemporaryFile("w+") as log:
@@ -55,6 +57,16 @@ def sandbox_refusal() -> str:
         reason = log.read()
         assert "sandbox" in reason, reason
         return reason
+
+
+def sandboxed(*prefixes: str) -> list[str]:
+    """Returns the flags of workers that run as the README starts them, or skips the test if they cannot.
+
+    Their tasks can read the tests' Python environment and the given ones, which would take long to send.
+    """
+    if reason := sandbox_refusal():
+        raise unittest.SkipTest(reason)
+    return ["--sandbox", *(f"--sandbox-read={prefix}" for prefix in (sys.prefix, *prefixes))]
 
 
 def path() -> str:
@@ -93,6 +105,15 @@ def join(stack: contextlib.ExitStack, home: Path, flags: Sequence[str]) -> None:
     (home / "tmp").mkdir(parents=True, exist_ok=True)
     _start(stack, home, flags, ready=home)
     wait(lambda: _ask(home, "peer", "ls").count("alive") > 1, [home])
+
+
+def is_sleeping(root: Path) -> bool:
+    """Reports whether a task of the nodes below root runs the program sleep."""
+    for process in Path("/proc").glob("[0-9]*"):
+        with contextlib.suppress(OSError):  # it has exited
+            if (process / "comm").read_text() == "sleep\n" and os.readlink(process / "cwd").startswith(f"{root}/"):
+                return True
+    return False
 
 
 def _ask(home: Path, *args: str) -> str:

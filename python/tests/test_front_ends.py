@@ -5,7 +5,6 @@ Run as a program, this file passes one front end through all scenarios.
 
 from __future__ import annotations
 
-import contextlib
 import json
 import os
 import re
@@ -36,7 +35,7 @@ TREE = {"ref/one": "1\n", "ref/deep/two": "2\n", "ref/deep/blank": ""}
 
 class Scenario(NamedTuple):
     sends: list[str]
-    command: str
+    command: str  # PROJECT stands for the caller's directory, by its absolute path
     prints: str = ""
     returns: Mapping[str, str | None] = {}  # what the caller then has; a pattern matches one file, or none
     names: str = ""  # a text of a warning
@@ -44,7 +43,9 @@ class Scenario(NamedTuple):
 
 
 # Outside a sandbox, the home is the working directory or the node's own.
-WRITE_CACHE = '[ -z "$MESHNODE_SANDBOX" ] || { mkdir -p ~/.cache/library; echo 1 >~/.cache/library/index; }'
+WRITE_CACHE = (
+    '[ -z "$MESHNODE_SANDBOX" ] || { mkdir -p ~/.cache/library; echo 1 | tee ~/.cache/library/index >$(mktemp); }'
+)
 
 SCENARIOS = [
     Scenario(["model"], "cat model/weights; ls -d model/empty; model/run", "blob\nmodel/empty\nran"),
@@ -60,6 +61,8 @@ SCENARIOS = [
     Scenario(["old"], "echo more >>old", returns={"old": "old\nmore\n"}),
     Scenario([], "echo new >old", returns={"old": "new\n", ".meshnode-backup/*/old": "old\n"}, names="backup"),
     Scenario(["../data/a.csv"], "mkdir -p ../data; echo 42 >../data/answer", names="data/answer"),
+    Scenario([], "mkdir -p PROJECT/out; echo 42 >PROJECT/out/answer", names="project/out"),
+    Scenario([], "mkdir -p PROJECT/out; echo 42 >PROJECT/out/answer; rm -r PROJECT/out"),
     Scenario(
         ["old"], "mv old new", returns={"new": "old\n", "old": None, ".meshnode-backup/*/old": "old\n"}, names="moved"
     ),
@@ -118,21 +121,13 @@ def main() -> None:
         return
     for number, scenario in enumerate(SCENARIOS):
         os.chdir(f"{sys.argv[2]}/{number}/project")
-        print(json.dumps(globals()[sys.argv[1]](scenario.sends, scenario.command)))
+        command = scenario.command.replace("PROJECT", os.getcwd())
+        print(json.dumps(globals()[sys.argv[1]](scenario.sends, command)))
         print(SEPARATOR, file=sys.stderr, flush=True)
 
 
 def content(path: Path) -> str:
     return f"-> {os.readlink(path)}" if path.is_symlink() else path.read_text()
-
-
-def is_sleeping(root: Path) -> bool:
-    """Reports whether a task of the mesh in root has reached the end of CANCELLED."""
-    for process in Path("/proc").glob("[0-9]*"):
-        with contextlib.suppress(OSError):  # it has exited
-            if (process / "comm").read_text() == "sleep\n" and os.readlink(process / "cwd").startswith(f"{root}/"):
-                return True
-    return False
 
 
 def write(root: Path, files: Mapping[str, str]) -> None:
@@ -200,7 +195,7 @@ class TestFrontEnds(unittest.TestCase):
             command = [machines.BINARY, "each", "--return=.", CANCELLED + " #", ":::", "1"]
         with subprocess.Popen(command, cwd=project, env=environment, stderr=subprocess.PIPE, text=True) as program:
             try:
-                machines.wait(lambda: program.poll() is not None or is_sleeping(project.parents[2]), [])
+                machines.wait(lambda: program.poll() is not None or machines.is_sleeping(project.parents[2]), [])
                 if interrupts:
                     program.terminate()
                 elif front in ("pool", "graph"):  # they have no job
@@ -211,7 +206,7 @@ class TestFrontEnds(unittest.TestCase):
                 errors = program.communicate(timeout=machines.LIMIT)[1]
             finally:
                 program.kill()
-        machines.wait(lambda: not is_sleeping(project.parents[2]), [])
+        machines.wait(lambda: not machines.is_sleeping(project.parents[2]), [])
         with self.subTest(front=front, command=CANCELLED):
             self.assertNotEqual(program.returncode, 0, errors)
             self.assertRegex(errors, "KeyboardInterrupt|cancel")

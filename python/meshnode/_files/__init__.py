@@ -5,6 +5,6 @@ brings it to a pool's workers, and package_cache gets it from their nodes. proje
 for the files argument. lookups notices which other paths tasks want.
 
 Back to the program: file_watch finds what tasks wrote, file_return sends it, file_receiver has the
-meshnode program apply it, and stray_files reports what cannot come back. workspaces connects them to the
-workers of a pool.
+meshnode program apply it, and stray_files and outside_writes find what cannot come back. workspaces connects
+them to the workers of a pool.
 """

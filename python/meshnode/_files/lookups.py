@@ -1,7 +1,8 @@
 """Notices the paths that tasks look for and their worker lacks, so that the program can say which of them it has.
 
 An audit hook sees files being opened and directories being listed. The stat functions raise no audit
-events, so they are wrapped. Compiled libraries and subprocesses bypass both.
+events, so they are wrapped. Of a subprocess, only the paths in its command are known. Compiled libraries bypass
+both.
 """
 
 from __future__ import annotations
@@ -16,7 +17,7 @@ import sys
 from types import FrameType
 from typing import Any, Callable
 
-from .._system import sandbox
+from . import outside_writes
 
 # The directory with a worker's environment, in its temporary one.
 ENVIRONMENT = ".environment"
@@ -75,12 +76,20 @@ class Lookups:
         self._own = (*SYSTEM, *(p + "/" for p in (sys.prefix, sys.base_prefix, os.environ["MESHNODE_DIR"])))
         self.placed: set[str] = set()  # the entries of the files argument, with a slash after each directory
         self.opened: Callable[[str, int], None] = lambda path, flags: None
-        self._left: set[str] = set()  # files that tasks opened for writing in the home of the node's user
+        self._writes = outside_writes.Writes(directory, self._mirror, _RUNNERS)
+        self._arguments: dict[str, str] = {}  # the missed paths that commands have named, and may yet create
         collectors[self] = set()
+        observed = EVENTS | outside_writes.EVENTS
 
         def audit(event: str, args: Any) -> None:  # it runs for many events, so it must return quickly
+            if event not in observed:
+                return
             if event in EVENTS:
                 self.look(args[0] or os.curdir, event, args[2] if event == "open" else 0)
+            if event in outside_writes.EVENTS:
+                self._writes.observe(event, args, sys._getframe().f_back)
+            if event in outside_writes.COMMANDS:
+                self._look_for_arguments(outside_writes.command_paths(event, args))
 
         sys.addaudithook(audit)
         wrap_stat(self.look)
@@ -88,14 +97,12 @@ class Lookups:
     def take(self) -> list[str]:
         """Returns the paths that were missed since the last call."""
         missed, collectors[self] = collectors[self], set()
-        return sorted(missed)
+        arguments, self._arguments = self._arguments, {}
+        return sorted(name for name in missed if not posix.access(arguments.get(name, ""), os.F_OK))
 
-    def take_left(self) -> list[str]:
-        """Describes the files that were written to the home of the node's user since the last call."""
-        if not self._left:  # a worker asks after each call
-            return []
-        paths = [self._left.pop() for _ in range(len(self._left))]
-        return [f"{path} (left there)" for path in paths if os.path.isfile(self._user + path[2:])]
+    def take_left(self) -> list[outside_writes.Left]:
+        """Returns the files that were written at absolute paths since the last call, or removed again."""
+        return self._writes.take()
 
     def look(self, path: Any, event: str = "", flags: int = 0) -> None:
         if not (name := self._name(path)) or not is_task(sys._getframe(1).f_back):
@@ -106,14 +113,25 @@ class Lookups:
             self._miss(name)
         elif event in _LISTINGS and not (name.startswith(("/", "~/")) and _is_listable(path)):
             self._miss(name + "/")
-        if name.startswith("~/") and flags & os.O_CREAT and not sandbox.active():
-            self._left.add(name)
-        elif event == "open":
+        if event == "open":
             with contextlib.suppress(OSError, EOFError):  # the task's own call reports those
                 self.opened(name, flags)
 
+    def _look_for_arguments(self, paths: list[str]) -> None:
+        missed = collectors[self]
+        for path in paths:
+            name = self._name(path)
+            if not name or name in missed or self._is_below_placed(name):
+                continue
+            if len(missed) < MAX_MISSED and not posix.access(path, os.F_OK):
+                missed.add(name)
+                self._arguments[name] = os.path.abspath(path)
+
+    def _is_below_placed(self, name: str) -> bool:
+        return any(name[: end + 1] in self.placed for end, character in enumerate(name) if character == "/")
+
     def _miss(self, name: str) -> None:
-        if not any(name[: end + 1] in self.placed for end, character in enumerate(name) if character == "/"):
+        if not self._is_below_placed(name):
             for missed in list(collectors.values()):
                 if len(missed) < MAX_MISSED:
                     missed.add(name)

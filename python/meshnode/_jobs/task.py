@@ -124,8 +124,9 @@ class Task:
             fields = failure or self._run_item(encoder, loaded[0], line)
             if missed := lookups.take():
                 fields = {**fields, "missed": [self._secrets.text(path) for path in missed]}
-            for path in lookups.take_left():
-                self._append(records.line({"lost": self._secrets.text(path)}))
+            for name, path, *version in lookups.take_left():
+                left = [self._secrets.text(path), *version]
+                self._append(records.line({"lost": self._secrets.text(name), "left": left}))
             self._append(encoder.definitions())
             if "error" in fields:
                 self._fail(line, fields)

@@ -18,6 +18,7 @@ from .._files.contents import MODIFIED
 from .._files.file_receiver import Receiver, Writer
 from .._files.file_return import LINK, REMOVE, SKIP, WRITE, Sender, Update
 from .._files.file_watch import Stamp
+from .._files.outside_writes import Left
 from . import records
 
 # These errors concern a file's name. Asking again would not help, so they must not withhold the results.
@@ -58,6 +59,9 @@ class Reader:
 
     def read(self, record: records.Record) -> None:
         """Handles a line with the field file or lost."""
+        if "left" in record:
+            self._receiver.report.update(None, "", [Left(record["lost"], *record["left"])], [])
+            return
         if record.get("offset", 0) == 0:  # it may be from another task, which has not seen the files of this one
             self.close()
             self._writer = self._new_writer()

@@ -133,7 +133,10 @@ class Worker:
         """Names the paths that the task has missed, and the files that it has left. Its output has no room for them."""
         lost = self._written.pending(lambda path: self._files.pop(path.partition("/")[0], None))
         lost += (self._strays.changes() or [[]])[0]
-        if any((fields := {"lost": lost[:_MAX_NAMED], "missed": self._lookups.take()}).values()):
+        fields: dict[str, list[Any]] = {"lost": lost[:_MAX_NAMED], "missed": self._lookups.take()}
+        if left := self._lookups.take_left():
+            fields["left"] = left[:_MAX_NAMED]
+        if any(fields.values()):
             self._channel.log.write(f"\n{_program.FILES}{json.dumps(fields)}\n")
 
     def _report(self, task: taskcontext.TaskContext) -> None:

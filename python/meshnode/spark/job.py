@@ -13,6 +13,7 @@ from typing import Any, Callable
 
 from .._client import api
 from .._files import stray_files
+from .._files.outside_writes import Left
 from .._jobs import resolving
 from .._jobs.progress import Progress
 from .._system.output import show
@@ -123,7 +124,8 @@ class Job:
                 updates[run["stage"], int(run["task"].partition("/")[2])] = _closures.loads(base64.b64decode(data))
             seen.add(run["task"])
             for fields in map(json.loads, _FILES.findall(text)):
-                files.update(None, "", fields["lost"], [])
+                left = [Left(*file) for file in fields.get("left", ())]
+                files.update(None, "", fields["lost"] + left, [])
                 unsent.check(fields["missed"], self._program.files)
             if text := _FILES.sub("", text):
                 show("stderr", text)
