@@ -77,7 +77,7 @@ var areas = []area{
 	{dir: pythonPackage, files: "fsspec", python: "test_fsspec.py"},
 	{dir: "python", files: "meshnode/spark examples/spark tests/spark_* tests/frame_programs.py", python: "test_spark*"},
 	{dir: "python", files: "README.md build_program.py", python: "test_wheel.py"},
-	{dir: "python", files: "examples/*.py tests/corpus", python: "test_differential.py test_programs.py"},
+	{dir: "python", files: "examples/*.py tests/corpus tests/drawn_programs.py", python: "test_differential.py test_programs.py"},
 	{dir: "python", files: "snakemake_executor", python: "test_snakemake.py"},
 
 	// Files that the tests of another package read.
