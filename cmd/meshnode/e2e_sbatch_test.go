@@ -13,15 +13,16 @@ import (
 	"github.com/meshnode/meshnode/internal/testkit/needs"
 )
 
-// TestBatchQueue uses two workers with two slots each, as a lab that comes from Slurm would.
+// TestBatchQueue uses two sandboxed workers with two slots each, as a lab that comes from Slurm would.
 func TestBatchQueue(t *testing.T) {
 	needs.Tools(t, "bash")
+	needsSandbox(t)
 	m := newMachine(t)
 	a := m.start("a")
-	b := m.start("b", "--allow-exec", "--slots", "2", "--join", a.invite())
-	c := m.start("c", "--allow-exec", "--slots", "2", "--join", a.invite())
+	b := m.start("b", "--sandbox", "--slots", "2", "--join", a.invite())
+	c := m.start("c", "--sandbox", "--slots", "2", "--join", a.invite())
 	m.meets(a, b, c)
-	eventually(t, "the workers have reported", func() bool { return strings.Count(a.must("peer", "ls"), " full") == 2 })
+	eventually(t, "the workers have reported", func() bool { return strings.Count(a.must("peer", "ls"), " sandbox") == 2 })
 
 	sbatchScriptsRun(t, a)
 	sbatchOptionsApply(t, a)

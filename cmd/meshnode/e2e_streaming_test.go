@@ -21,14 +21,15 @@ const (
 	comparator   = "mapreduce.job.output.key.comparator.class=org.apache.hadoop.mapreduce.lib.partition.KeyFieldBasedComparator"
 )
 
-// TestStreaming runs Hadoop Streaming scripts on three real nodes, and compares the results with
+// TestStreaming runs Hadoop Streaming scripts on three sandboxed nodes, and compares the results with
 // equivalent shell pipelines.
 func TestStreaming(t *testing.T) {
 	needs.Tools(t, "python3", "awk", "sort")
+	needsSandbox(t)
 	m := newMachine(t)
-	a := m.start("a", "--allow-exec")
-	b := m.start("b", "--allow-exec", "--join", a.invite())
-	c := m.start("c", "--allow-exec", "--join", a.invite())
+	a := m.start("a", "--sandbox")
+	b := m.start("b", "--sandbox", "--join", a.invite())
+	c := m.start("c", "--sandbox", "--join", a.invite())
 	m.meets(a, b, c)
 	s := &streamer{t: t, p: b, dir: t.TempDir()}
 	s.books(3, 400)

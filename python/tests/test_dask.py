@@ -75,7 +75,7 @@ def start_mesh(flags: tuple[str, ...], add_cleanup: Callable[..., Any]) -> Path:
 
 @functools.cache
 def shared_mesh() -> Path:
-    return start_mesh(("--allow-exec",), unittest.addModuleCleanup)
+    return start_mesh(tuple(machines.sandboxed()), unittest.addModuleCleanup)
 
 
 @unittest.skipUnless(machines.BINARY, "MESHNODE_BIN is not set")
@@ -457,11 +457,6 @@ class TestSpilling(DaskTest):
             medians = dd.from_map(part, range(partitions)).groupby("key").value.median().compute()
             self.assertCountEqual(self.everywhere(os.getpid), workers)
         self.assertEqual(medians.to_dict(), dict.fromkeys(range(5000), (partitions - 1) / 2))
-
-
-@LONG
-class TestSandbox(TestCollections):
-    flags = ("--sandbox",)
 
 
 @LONG

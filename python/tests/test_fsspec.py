@@ -41,7 +41,8 @@ def setUpModule() -> None:
     global laptop
     if not machines.BINARY:
         raise unittest.SkipTest("MESHNODE_BIN is not set")
-    laptop = stack.enter_context(machines.mesh(Path(stack.enter_context(tempfile.TemporaryDirectory()))))
+    root = Path(stack.enter_context(tempfile.TemporaryDirectory()))
+    laptop = stack.enter_context(machines.mesh(root, machines.sandboxed()))
     stack.enter_context(mock.patch.dict(os.environ, MESHNODE_DIR=str(laptop / ".meshnode")))
 
 

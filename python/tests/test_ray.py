@@ -537,7 +537,7 @@ class TestMesh(RayTest):
 
     @classmethod
     def start(cls, stack):
-        return stack.enter_context(machines.mesh(cls.root))
+        return stack.enter_context(machines.mesh(cls.root, machines.sandboxed()))
 
     def test_programs_and_the_death_of_a_node(self):
         done = subprocess.run([sys.executable, "ray_programs.py"], cwd=HERE, capture_output=True, text=True)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import concurrent.futures
 import contextlib
 import json
 import os
@@ -39,8 +40,8 @@ rule broken:
     shell: "echo the reference is missing >{log}; exit 3"
 """
 
-# The first run of a part on box1 kills that node.
-KILL = "[ ! -e ~/pid ] || [ $(basename ~) != box1 ] || kill -9 $(cat ~/pid)"
+# The first run of a part on box1 waits until the test kills that node.
+STALL = "[ $MESHNODE_NODE != box1 ] || sleep 600"
 
 # Every way to learn about files and variables ends up in the output. No file of raw is an input.
 READING = r"""
@@ -300,7 +301,8 @@ class OnMesh(unittest.TestCase):
     def setUpClass(cls) -> None:
         stack = contextlib.ExitStack()
         cls.addClassCleanup(stack.close)
-        cls.home = stack.enter_context(machines.mesh(Path(stack.enter_context(tempfile.TemporaryDirectory()))))
+        root = Path(stack.enter_context(tempfile.TemporaryDirectory()))
+        cls.home = stack.enter_context(machines.mesh(root, machines.sandboxed(str(Path(PYTHON).parents[1]))))
 
     def setUp(self) -> None:
         self.environment = {
@@ -338,10 +340,16 @@ class OnMesh(unittest.TestCase):
 class TestSnakemake(OnMesh):
     def test_workflow(self) -> None:
         self.environment["PYTHONHASHSEED"] = "1"  # saves Snakemake's second start
-        remote = self.project("remote", SNAKEFILE % KILL, {"total.txt": "a result that Git tracks"})
+        remote = self.project("remote", SNAKEFILE % STALL, {"total.txt": "a result that Git tracks"})
         os.utime(remote / "total.txt", (0, 0))
         subprocess.run("git init -q && git add total.txt", shell=True, cwd=remote, check=True)
-        self.succeed(self.on_mesh(remote))
+        box1 = self.home.parent / "box1"
+        with concurrent.futures.ThreadPoolExecutor(1) as background:
+            workflow = background.submit(self.on_mesh, remote)
+            machines.wait(lambda: workflow.done() or machines.is_sleeping(box1), [])
+            self.assertFalse(workflow.done(), workflow.done() and workflow.result().stderr)
+            os.kill(int((box1 / "pid").read_text()), signal.SIGKILL)
+            self.succeed(workflow.result())
         parts = {"0.txt": "ONE\n2\n", "1.txt": "TWO\n2\n"}
         self.assertEqual(files(remote / "parts"), parts)
         self.assertEqual(files(remote / "copies"), {**parts, ".snakemake_timestamp": ""})
@@ -349,8 +357,6 @@ class TestSnakemake(OnMesh):
         self.assertEqual((remote / "total.txt").read_text(), "Numbers, second edition\nONE\n2\nTWO\n2\n")
         names = {".git", ".snakemake", "Snakefile", "copies", "data", "logs", "parts", "title", "total.txt"}
         self.assertEqual(set(os.listdir(remote)), names)
-        pid = int((self.home.parent / "box1" / "pid").read_text())
-        self.assertEqual(os.waitid(os.P_PID, pid, os.WEXITED | os.WNOHANG | os.WNOWAIT).si_status, signal.SIGKILL)
 
         failed = self.on_mesh(remote, "never")
         self.assertEqual(failed.returncode, 1)

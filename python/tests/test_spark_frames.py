@@ -69,7 +69,7 @@ class TestFrames(unittest.TestCase):
         stack = contextlib.ExitStack()
         cls.addClassCleanup(stack.close)
         cls.folder = Path(stack.enter_context(tempfile.TemporaryDirectory()))
-        home = stack.enter_context(machines.mesh(cls.folder / "mesh")) if LONG else cls.folder
+        home = stack.enter_context(machines.mesh(cls.folder / "mesh", machines.sandboxed())) if LONG else cls.folder
         stack.enter_context(mock.patch.dict(os.environ, MESHNODE_DIR=str(home / ".meshnode")))
         cls.folder = home
         cls.spark = stack.enter_context(SparkSession.builder.getOrCreate())

@@ -26,11 +26,11 @@ PRELUDE = """
 
 @unittest.skipUnless(machines.BINARY, "MESHNODE_BIN is not set")
 class SparkTest(ProgramTest):
-    def start_mesh(self) -> None:
+    def start_mesh(self, *flags: str) -> None:
         stack = contextlib.ExitStack()
         self.addCleanup(stack.close)
         self.root = Path(stack.enter_context(tempfile.TemporaryDirectory()))
-        self.node_folder = str(stack.enter_context(machines.mesh(self.root)) / ".meshnode")
+        self.node_folder = str(stack.enter_context(machines.mesh(self.root, flags)) / ".meshnode")
         self.create_caller(self.root / "laptop" / "user")
         (self.home / "project").mkdir()
 
@@ -45,12 +45,18 @@ class SparkTest(ProgramTest):
 
 
 class TestMesh(SparkTest):
-    def test_examples_and_the_death_of_a_worker(self) -> None:
-        self.start_mesh()
+    def test_examples_in_the_sandbox(self) -> None:
+        self.start_mesh(*machines.sandboxed())
         spark_inputs.write(self.home / "project")
-        for name in spark_inputs.ARGUMENTS if os.environ.get("MESHNODE_TEST_LONG") else ("pagerank", "logs"):
+        for name in (
+            spark_inputs.ARGUMENTS if os.environ.get("MESHNODE_TEST_LONG") else ("pagerank", "logs", "wordcount")
+        ):
             self.check_example(name)
         self.check_shared_tree_and_packages()
+        self.check_lost_files()
+
+    def test_deaths(self) -> None:
+        self.start_mesh("--allow-exec")  # a task kills its node
         self.check_jobs_outlive_their_driver()
         self.check_death_of_a_worker()
 
@@ -116,26 +122,7 @@ class TestMesh(SparkTest):
         self.assertEqual(output, ["499500 499500", "1000 1000 12"])
         machines.wait(lambda: self.command("peer", "ls").count("alive") == 2, [])
 
-
-class TestSandbox(SparkTest):
-    def test_word_count_and_lost_files(self) -> None:
-        stack = contextlib.ExitStack()
-        self.addCleanup(stack.close)
-        root = Path(stack.enter_context(tempfile.TemporaryDirectory()))
-        self.node_folder = str(root / "node")
-        self.create_caller(root / "user")
-        (self.home / "project").mkdir()
-        spark_inputs.write(self.home / "project")
-        command = [machines.BINARY, "--dir", self.node_folder, "start", "--sandbox", "--listen", "/ip4/127.0.0.1/tcp/0"]
-        log = stack.enter_context((root / "log").open("wb"))
-        environment = {"PATH": machines.path(), "HOME": os.fspath(root), "MESHNODE_NO_BATTERY": "1"}
-        node = stack.enter_context(subprocess.Popen(command, env=environment, stdout=log, stderr=log))
-        stack.callback(node.terminate)
-        machines.wait(lambda: node.poll() is not None or bool(self.command("status")), [root])
-        if node.poll() is not None:
-            self.assertIn("sandbox", (root / "log").read_text())
-            self.skipTest((root / "log").read_text())
-        self.check_example("wordcount")
+    def check_lost_files(self) -> None:
         _, errors = self.run_program(f"""{PRELUDE}
             import glob
             open("unsent", "w").close()

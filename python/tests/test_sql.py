@@ -231,7 +231,7 @@ class TestMesh(QueryTest):
 
     @classmethod
     def start(cls, stack):
-        return stack.enter_context(machines.mesh(cls.root))
+        return stack.enter_context(machines.mesh(cls.root, machines.sandboxed()))
 
     def write_numbers(self, name, digit):
         """Writes a file of several blocks, and returns a query for it and that query's result as CSV."""
