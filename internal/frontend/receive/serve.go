@@ -12,12 +12,14 @@ import (
 	"strings"
 	"syscall"
 
+	"github.com/meshnode/meshnode/internal/frontend/jobenv"
 	"github.com/meshnode/meshnode/internal/frontend/project"
 )
 
 // A Python program starts the meshnode program with the argument serveArgument, so that files are written with
 // the program's own rights. It sends each request as a line of JSON that is followed by its data, and gets a
-// line of JSON for each. python/meshnode/_files/file_receiver.py is the other end.
+// line of JSON for each. python/meshnode/_files/file_receiver.py is the other end. The same process tells the
+// program which of its variables may travel, so that Python needs no filter of its own.
 
 // serveArgument is the only argument of a process that calls Serve.
 const serveArgument = "_receive"
@@ -40,6 +42,8 @@ const (
 	actionRmdir  action = "rmdir"
 	actionLeave  action = "leave"  // the writer sends nothing more
 	actionReport action = "report" // completes the messages
+
+	actionClassify action = "classify" // the data is NAME=VALUE pairs, each followed by NUL; it opens no session
 )
 
 // request is a change to one path, or a piece of one. Names are bytes, because they need not be UTF-8.
@@ -69,6 +73,8 @@ type response struct {
 	Error    string   `json:"error,omitempty"`
 	Errno    int      `json:"errno,omitempty"` // if the system has refused
 	Messages []string `json:"messages,omitempty"`
+
+	Classes []jobenv.Class `json:"classes,omitempty"` // one for each pair of actionClassify
 }
 
 // ServeIfAsked calls Serve and exits if a Python program has started this process for that. It ends with that
@@ -109,6 +115,12 @@ func Serve(in io.Reader, out io.Writer) error {
 				delete(sessions, number)
 			}
 		}
+		if q.Action == actionClassify {
+			if err := responses.Encode(classify(string(data))); err != nil {
+				return err
+			}
+			continue
+		}
 		if sessions[q.Session] == nil {
 			sessions[q.Session] = newSession(string(q.Root))
 			if q.Job != "" {
@@ -136,6 +148,14 @@ func readRequest(r *bufio.Reader) (q *request, data []byte, err error) {
 	data = make([]byte, q.Size)
 	_, err = io.ReadFull(r, data)
 	return q, data, err
+}
+
+// classify answers actionClassify.
+func classify(pairs string) (a response) {
+	for pair := range strings.SplitSeq(strings.TrimSuffix(pairs, "\x00"), "\x00") {
+		a.Classes = append(a.Classes, jobenv.Classify(pair))
+	}
+	return a
 }
 
 // answer handles a request. The response names files as the program does, relative to its directory.
