@@ -6,6 +6,7 @@ import (
 	"io"
 	"os"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/meshnode/meshnode/internal/core/task/secret"
@@ -20,6 +21,10 @@ const (
 	stageVar = "MESHNODE_STAGE"          // the stage's name, such as map
 	taskVar  = "MESHNODE_TASK"           // STAGE/INDEX, such as 0/17
 	timeVar  = "MESHNODE_SCHEDULED_TIME" // the task's start time in UTC, as in RFC 3339, if it has one
+
+	// secretsVar lists the names of a script's secrets, and may be empty. A Python pool that the script starts does
+	// not pass them on. In a task that lacks it, such a pool takes any variable for a secret.
+	secretsVar = "MESHNODE_SECRETS"
 
 	// These are set if the task reads a single file and the job asks for them: the file's name on
 	// the submitting node, and the byte offset and length of the task's part.
@@ -37,6 +42,9 @@ func (t *running) env() []string {
 	} else {
 		env = append(env, jobVar+"="+t.w.Job.String(), stageVar+"="+t.stage.Name, taskVar+"="+t.w.Task.String())
 	}
+	if t.w.Manifest.Policy.Script {
+		env = append(env, secretsVar+"="+t.secretNames())
+	}
 	if s := t.w.Manifest.Schedule; !s.IsZero() {
 		env = append(env, timeVar+"="+s.StartOf(t.w.Task.Index).UTC().Format(time.RFC3339))
 	}
@@ -51,6 +59,15 @@ func (t *running) env() []string {
 // jobEnv returns the variables that all tasks of the job share.
 func (t *running) jobEnv() []string {
 	return slices.Concat(t.secrets.Env, t.w.Manifest.Env, secret.Env(t.secrets.Secrets))
+}
+
+// secretNames returns the value of secretsVar.
+func (t *running) secretNames() string {
+	var names []string
+	for _, s := range t.secrets.Secrets {
+		names = append(names, s.Name)
+	}
+	return strings.Join(names, ",")
 }
 
 // Env returns the environment of a task's programs, without the variables that describe its input.
