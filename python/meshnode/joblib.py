@@ -10,6 +10,7 @@ with joblib.parallel_config("meshnode"):
 from __future__ import annotations
 
 import copy
+import functools
 from concurrent.futures import Future
 from typing import Any, Callable
 
@@ -17,11 +18,29 @@ from joblib._parallel_backends import FallbackToBackend
 from joblib.parallel import AutoBatchingMixin, ParallelBackendBase, register_parallel_backend
 
 from ._caller.launch import THREAD_LIMITS
-from ._client import placement
+from ._client import api, connection, placement
 from ._pickling import memmaps
+from ._system import sandbox
 from .context import cpu_count
 from .errors import ClosedError
 from .executor import Executor
+
+
+def _works_here() -> bool:
+    """Reports whether this machine has workers that can open the program's files."""
+    if sandbox.active():
+        return False
+    peers = connection.ask(api.directory(), "/v1/peers")
+    if peers is None:  # a private node will run them
+        return True
+    return any(peer["self"] and not peer.get("sandbox") for peer in api.workers(peers))
+
+
+def _reduce(works_here: Callable[[], bool], packer: Any, obj: Any) -> Any:
+    """Shares a writable memmap even if it is an argument, as joblib's own backends do."""
+    if not memmaps.is_writable_memmap(obj):
+        return NotImplemented
+    return memmaps.reduce_to_reference(packer, obj) if works_here() else memmaps.reduce_to_copy(obj)
 
 
 class _Workers(Executor):
@@ -29,7 +48,8 @@ class _Workers(Executor):
 
     def __init__(self, count: int, threads: int | None, options: dict[str, Any]) -> None:
         limits = {} if threads is None else dict.fromkeys(THREAD_LIMITS, str(threads))
-        self._settings = self._settings._replace(environment=limits, reducer=memmaps.reduce)
+        reducer = functools.partial(_reduce, functools.cache(_works_here))
+        self._settings = self._settings._replace(environment=limits, reducer=reducer)
         extras = placement.options_in(options)
         extras["require"] = options.get("labels", ())  # joblib has its own keyword named require
         super().__init__(count, options.get("initializer"), options.get("initargs", ()), **extras)

@@ -51,7 +51,7 @@ def submit(function: Callable[[Any], Any], items: Iterable[Any], *, name: str | 
     node is lost, its items run again, so the function should be safe to repeat.
 
     The options are env, files, cpus, memory, require, nodes, gpus, gpu_memory, resources, network,
-    secrets and mounts, as for a Pool, and the last three below.
+    secrets, mounts and variables, as for a Pool, and the last three below.
 
     Args:
         name: The name for attach and meshnode job ls. The default is the function's.
@@ -174,11 +174,11 @@ class Job:
     def retry(self, function: Callable[[Any], Any], **options: Any) -> Job:
         """Waits for all items, and then runs those without a result again, with function. It returns this job.
 
-        The retry gets this program's packages and files. The options of submit override the earlier ones.
+        The retry gets this program's packages, files and variables. The options of submit override the earlier ones.
         """
         submission.check_function(function)
         checked = submission.Options.check(**options).keywords()  # before a long wait
-        options = {keyword: checked[keyword] for keyword in options}
+        options = {keyword: checked.get(keyword, value) for keyword, value in options.items()}
         self._attempts += lookup.later(self._attempts)  # another program may have retried it
         failed = sorted(index for index, owner in self._completed(None) if "error" in owner.outcomes[index])
         if failed:

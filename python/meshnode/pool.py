@@ -103,6 +103,8 @@ class Pool(multiprocessing.pool.Pool):
         secrets: Names of secrets of the local node, which workers find in os.environ.
         mounts: Live directories of the shared tree that workers see, each as "mesh:/PATH:/TARGET".
             They are read-only unless ":rw" follows.
+        variables: Whether workers on other machines get the environment variables that this program has
+            started with, except credentials and those that describe a machine.
 
     Raises:
         MeshError: No node qualifies. The message gives the reason.
@@ -131,6 +133,7 @@ class Pool(multiprocessing.pool.Pool):
         network: bool = False,
         secrets: placement.Names = (),
         mounts: placement.Names = (),
+        variables: bool = True,
     ) -> None:
         self._pool: Any = ()
         self._state = _stdlib.INIT

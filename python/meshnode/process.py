@@ -16,7 +16,7 @@ from collections.abc import Iterable, Mapping
 from typing import Any, Callable, NoReturn
 
 from ._client import placement
-from ._pickling import unpickling
+from ._pickling import shared_copies, unpickling
 from ._sync import shares
 from ._wire.link import Answer, Link
 from ._worker import signals, startup
@@ -65,6 +65,7 @@ class Process(multiprocessing.process.BaseProcess):
         network: bool = False,
         secrets: placement.Names = (),
         mounts: placement.Names = (),
+        variables: bool = True,
     ) -> None:
         from ._caller.program import check_options  # most workers do not need this module
 
@@ -91,7 +92,7 @@ class _Handle:
         self._exited = threading.Event()
         self._ending = threading.Lock()
         self._program = Program(settings=Settings(process=True, on_start=self._on_start, **process._mesh_options))
-        packed = self._program.definitions.pack((_bootstrap, (process,), {}))
+        packed = self._program.definitions.pack((_bootstrap, (process,), {}), is_inherited=True)
         self.sentinel, self._end = os.pipe()
         try:
             self._session = self._program.open(workers=1, here=packed.here, gone=self._gone)
@@ -207,8 +208,9 @@ def _bootstrap(process: Any) -> NoReturn:
         except OSError as e:
             startup.add_file_hint(e)
             raise
+        shared_copies.check()
 
-    if startup.home is not None and "run" not in vars(process):
+    if "run" not in vars(process):
         process.run = run
     raise unpickling.Exit(process._bootstrap(startup.parent_sentinel(shares.parent)))
 

@@ -1,13 +1,14 @@
 """The shell command that starts a worker.
 
 Python and the dynamic linker read some environment variables only at startup, so the command sets
-those. The rest of the environment reaches workers on the caller's machine later (see program).
+those. The rest of the environment reaches workers later (see variables).
 """
 
 from __future__ import annotations
 
 import json
 import os
+import re
 import shlex
 import sys
 from collections.abc import Mapping
@@ -34,8 +35,15 @@ GPU_VARIABLES = ("CUDA_VISIBLE_DEVICES", "CUDA_DEVICE_ORDER", "ROCR_VISIBLE_DEVI
 # These mean the same on every machine.
 _PORTABLE = ("TZ", "PYTHONHASHSEED", "PYTHONUTF8", "PYTHONDEVMODE", "PYTHONINTMAXSTRDIGITS", *THREAD_LIMITS)
 
-# Variables with these prefixes name files or locales, so they apply to the caller's machine only.
-_LOCAL = ("PYTHON", "LD_", "DYLD_", "LC_", "LANG", "MALLOC_")
+# Python, the dynamic linker and the C library read these, which apply to the caller's machine only. Every node
+# gets the command, and a job stores it, so a prefix such as LANG is not enough: it would include LANGCHAIN_API_KEY.
+_LOCAL = re.compile(
+    r"PYTHON[A-Z]+|PYTHON_(COLORS|CPU_COUNT|FROZEN_MODULES|GIL|JIT|PERF_JIT_SUPPORT|TLBC)"
+    r"|LD_(AUDIT|BIND_NOW|DEBUG|LIBRARY_PATH|PRELOAD)|DYLD_(\w+_PATH|INSERT_LIBRARIES)|LANG|LANGUAGE"
+    r"|LC_(ADDRESS|ALL|COLLATE|CTYPE|IDENTIFICATION|MEASUREMENT|MESSAGES|MONETARY|NAME|NUMERIC|PAPER|TELEPHONE|TIME)"
+    r"|MALLOC_(\w+_|ARENA_MAX|ARENA_TEST|CONF)",
+    re.ASCII,
+)
 _NEVER = ("PYTHONINSPECT", "PYTHONSTARTUP")
 
 
@@ -114,9 +122,7 @@ def thread_limits(cpus: int | None) -> dict[str, str]:
 
 def _local_environment() -> dict[str, str]:
     local = {
-        name: value
-        for name, value in os.environ.items()
-        if name.startswith(_LOCAL) and name.isidentifier() and name not in _NEVER + _PORTABLE
+        name: value for name, value in os.environ.items() if _LOCAL.fullmatch(name) and name not in _NEVER + _PORTABLE
     }
     if local.get("PYTHONPATH"):  # the worker starts in another directory
         try:

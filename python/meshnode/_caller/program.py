@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import functools
 import linecache
 import multiprocessing
 import multiprocessing.util
@@ -19,7 +20,7 @@ from .._client.session import Options, Session
 from .._files import project_files, transfer
 from .._files.workspaces import Workspaces
 from .._packages import modules, package_source
-from .._pickling import large_results, library_settings, origins, unpickling, values, versions
+from .._pickling import large_results, library_settings, log_records, origins, unpickling, values
 from .._pickling.blob_store import store
 from .._pickling.definitions import Definitions, Packed
 from .._sync import shares
@@ -30,7 +31,7 @@ from .._wire.frames import INLINE, NUMBER, SECONDS, VERSIONED, WARM_UP
 from .._wire.link import Link
 from .._wire.welcome import Local, Welcome
 from ..errors import MeshError
-from . import uv_command
+from . import uv_command, variables
 from .groups import Grouper
 from .launch import GPU_VARIABLES, command, thread_limits
 from .other_platforms import Supplier
@@ -58,6 +59,7 @@ class Settings(NamedTuple):
     files: tuple[str, ...] = ()  # from project_files.check
     reserve: Mapping[str, Any] = {}  # from placement.check
     secrets: tuple[str, ...] = ()  # names
+    variables: bool = True  # whether workers on other machines get those that the program has started with
     reducer: values.Reducer = None
     on_start: Callable[[Link, int], None] | None = None  # receives each new worker's link and process ID
     on_end: Callable[[], None] = lambda: None  # runs when the last session has ended
@@ -66,13 +68,18 @@ class Settings(NamedTuple):
 
 
 def check_options(
-    env: str = package_source.CALLER, files: project_files.Paths = (), secrets: placement.Names = (), **needs: Any
+    env: str = package_source.CALLER,
+    files: project_files.Paths = (),
+    secrets: placement.Names = (),
+    variables: bool = True,
+    **needs: Any,
 ) -> dict[str, Any]:
     """Validates the keywords in placement.OPTIONS, and returns them as fields of Settings."""
     return {
         "env": package_source.check_env(env),
         "files": project_files.check(files),
         "secrets": placement.check_secrets(secrets),
+        "variables": placement.check_variables(variables),
         "reserve": placement.check(**needs),
     }
 
@@ -92,9 +99,13 @@ class Program:
         self._settings = settings
         self._environment = {**thread_limits(settings.reserve.get("cores")), **settings.environment}
         self.definitions = Definitions(settings.process, settings.reducer, apart=True, secrets=settings.secrets)
-        self._initial = self.definitions.pack((initializer, tuple(initargs))) if initializer else Packed(b"", [], False)
+        self._initial = Packed(b"", [], False)
+        if initializer:
+            self._initial = self.definitions.pack((initializer, tuple(initargs)), is_inherited=True)
         self._limit = limit
         self._library_settings = library_settings.read()
+        self._log_handlers = log_records.Handlers()
+        self._variables = variables.Selection(settings.variables, {*settings.secrets, *self._environment})
         self._own = modules.own_names()
         self._sender = transfer.Sender(package_source.inherited[1] if package_source.inherited else None)
         self._packages = package_source.Source()
@@ -106,6 +117,7 @@ class Program:
         self._changed = threading.Condition()
         self._initializing: set[Link] = set()
         self._remote: set[Link] = set()  # the workers that do not write to this program's directory
+        self._unfiltered: set[Link] = set()  # the workers that share this machine, and get its credentials too
         self._started = 0
         self._open_sessions = 0
         self.needs_here = self._initial.here
@@ -151,8 +163,11 @@ class Program:
             **large_results.requests,
             **settings.requests,
         }
+        requests["bundle"] = functools.partial(self._bundle, requests["bundle"])
         inline: dict[str, Callable[..., Any]] = {
             "print": self._print,
+            "log": self._log_handlers.handle,
+            "variable_missed": lambda link, *args: self._variables.missed(*args),
             "stray": self._workspaces.receiver.report.update,
             "files_missed": self._workspaces.missed,
             "initialized": self._initialized,
@@ -170,6 +185,7 @@ class Program:
         session = Session(connection, options, requests, inline, gone, self._session_ended)
         if self._initial.data:  # as in multiprocessing, a worker takes no task until its initializer has returned
             session.set_first_call(WARM_UP)
+        self._variables.prepare(connection.directory)
         return session
 
     def largest_barrier(self, call: Packed) -> int:
@@ -252,8 +268,9 @@ class Program:
                 self._remote.add(link)
             self._initializing.add(link)
         link.on_close(lambda: self._left(link))
-        if where != machine():
-            versions.warn_withheld(self._settings.secrets)
+        if where == machine():
+            self._unfiltered.add(link)
+        passed, withheld = (self._variables.candidates, {}) if where == machine() else self._variables.divide()
         if self._settings.on_start is not None:
             self._settings.on_start(link, pid)
         process: Any = multiprocessing.process
@@ -270,6 +287,9 @@ class Program:
             argv=sys.argv,
             log_level=logger and logger.getEffectiveLevel(),
             settings=self._library_settings,
+            logging=self._log_handlers.configuration,
+            variables=passed,
+            withheld=withheld,
             initial=self._initial.data,
             limit=self._limit,
             local=self._local() if where == machine() else None,
@@ -277,6 +297,10 @@ class Program:
             files=self._files.paths,
             files_identity=None if self._files.in_tree else identity(self._files.root),
         )
+
+    def _bundle(self, find: Callable[..., unpickling.Bundle], link: Link, *args: int) -> unpickling.Bundle:
+        bundle = find(link, *args)
+        return bundle if link in self._unfiltered else self._variables.without_credentials(bundle)
 
     def _catalog(self, where: str, prefix: str) -> package_source.Catalog | None:
         """Returns the distributions to offer to a worker, or None if it uses only its own."""
@@ -309,6 +333,7 @@ class Program:
 
     def _left(self, link: Link) -> None:
         self._remote.discard(link)
+        self._unfiltered.discard(link)
         self._initialized(link)
         self._relays.pop(link, None)
 

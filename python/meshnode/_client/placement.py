@@ -15,7 +15,7 @@ Names = Union[str, Iterable[str]]
 KEYWORDS = ("cpus", "memory", "require", "nodes", "gpus", "gpu_memory", "resources", "network", "mounts")
 
 # With these, they are all the keywords that pools, executors and processes have in common.
-OPTIONS = ("env", "files", "secrets", *KEYWORDS)
+OPTIONS = ("env", "files", "secrets", "variables", *KEYWORDS)
 
 # These limits are those of the Go package protocol.
 _MAX_CORES = 4096
@@ -82,6 +82,13 @@ def check_secrets(secrets: Names) -> tuple[str, ...]:
         return tuple(_names("secrets", secrets))
     except TypeError:
         raise TypeError('secrets must be a list of names, such as ["API_TOKEN"]; see: meshnode secret --help') from None
+
+
+def check_variables(option: bool) -> bool:
+    """Returns the keyword variables if it is valid. The error does not quote it, because it may hold values."""
+    if type(option) is not bool:
+        raise TypeError("variables must be True or False: to give workers a variable, set it in os.environ")
+    return option
 
 
 def parse_size(keyword: str, size: Size, least: int = _MIN_SIZE) -> int:

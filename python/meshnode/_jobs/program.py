@@ -23,6 +23,7 @@ from .._packages import distributions, interpreters, modules, package_source
 from .._pickling import unpickling
 from .._system.machine import executable
 from .._system.streams import read_at
+from .._system.variables import inherit
 from .._wire.frames import NUMBER
 from .._worker import importer
 from . import environment
@@ -52,6 +53,7 @@ class Shipped(NamedTuple):
     content: list[str]
     names: list[str]  # of the distributions and modules that were sent
     labels: tuple[str, ...]  # of the platform for which packages were built
+    sealed: tuple[str, ...] = ()  # variables, as NAME=VALUE
 
     def restrict(self, require: Mapping[str, Any]) -> Mapping[str, Any]:
         """Returns a job's requirement without the nodes that cannot use the packages."""
@@ -67,6 +69,7 @@ class _Setup(NamedTuple):
     left_out: dict[str, str]
     main: dict[str, Any]
     argv: list[str]
+    sealed: tuple[str, ...] = ()  # the names of those variables
 
 
 def ship(
@@ -82,13 +85,16 @@ def ship(
     checkpoint: bool = False,
     secrets: tuple[str, ...] = (),
     require: Mapping[str, Any] = {},
+    seals: bool = False,
 ) -> Shipped:
     """Prepares a program whose tasks call work() in the module entry.
 
     directory must exist until the job is submitted. packages and optional are passed to imports.select.
-    require is the job's, and selects the workers whose platform counts.
+    require is the job's, and selects the workers whose platform counts. With seals, the job must seal this
+    program's ordinary variables. Otherwise it gets only those that the program has set, in its answers.
     """
-    from .._pickling import imported, origins, values, versions
+    from .._caller.variables import Selection
+    from .._pickling import imported, origins, values
     from .._pickling.definitions import Definitions
     from .._system.output import report
     from . import imports
@@ -97,7 +103,10 @@ def ship(
     packed = definitions.pack(value)
     if packed.held or packed.here or definitions.held:
         raise TypeError("a job outlives this program, so it cannot use its queues, pipes, locks or shared memory")
-    versions.warn_withheld(secrets)
+    (number,) = unpickling.BUNDLE.unpack_from(packed.data)
+    bundle, passed = definitions.bundle(number), Selection(seals, {*secrets, *variables})
+    bundle = bundle and passed.without_credentials(bundle)
+    sealed, bundle = passed.seal(bundle) if seals else ({}, bundle)
     for name, found in definitions.data.items():
         if imported.is_generator(found) and not imported.singletons(type(found)).get(id(found)):
             text = f"warning: every task gets a copy of the random generator {name}, and so draws the same numbers"
@@ -108,8 +117,7 @@ def ship(
     left_out = {m: name for m, name in selection.left_out.items() if env == package_source.CALLER or m == name}
 
     answers: dict[tuple[str, Any], Any] = {("snapshot", n): data for n, data in definitions.snapshots().items()}
-    (bundle,) = unpickling.BUNDLE.unpack_from(packed.data)
-    answers["bundle", bundle] = definitions.bundle(bundle)
+    answers["bundle", number] = bundle
     answers.update({("source", path): "".join(linecache.getlines(path)) for path in list(values.sent_files)})
     for name, (location, sent, omitted) in selection.modules.items():
         answers["locate", name] = location._replace(identities=[])  # a task never imports them in place
@@ -124,8 +132,9 @@ def ship(
     build.warn()  # the tasks may not import all that this program has
     captured = environment.capture(names, source, build, files, checkpoint)
     own = list(selection.modules)
-    setup = _Setup(packed.data, captured, own, left_out, modules.describe_main(), sys.argv)
-    return _assemble(setup, build, answers, entry, directory, env, variables, [*names, *own])
+    setup = _Setup(packed.data, captured, own, left_out, modules.describe_main(), sys.argv, tuple(sealed))
+    shipment = _assemble(setup, build, answers, entry, directory, env, variables, [*names, *own])
+    return shipment._replace(sealed=tuple(f"{name}={value}" for name, value in sealed.items()))
 
 
 def ship_plain(
@@ -233,6 +242,7 @@ class Loaded:
     def value(self) -> Any:
         """Makes this process resemble the submitting program, and returns the shipped value."""
         setup = self._setup
+        inherit({name: os.environ[name] for name in setup.sealed if name in os.environ}, filtered=True)
         unpickling.replace_main(self._ask, setup.main, setup.argv)
         self._explain = self._provider.install().explain
         importer.install(self._mirror, setup.modules, [])

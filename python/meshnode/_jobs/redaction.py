@@ -14,10 +14,11 @@ import types
 from collections.abc import Iterable, Iterator
 from typing import Any
 
+from .._system import variables
 from . import records
 
 # The variable that names the job's secrets, separated by commas.
-NAMES = "MESHNODE_SECRETS"
+NAMES = variables.SECRET_NAMES
 
 _MARK = "***"
 

@@ -52,6 +52,7 @@ class Options(NamedTuple):
     needs: dict[str, Any]  # the keywords from which require was derived
     secrets: tuple[str, ...]  # names
     checkpoint: bool
+    variables: bool = True
 
     @classmethod
     def check(
@@ -62,6 +63,7 @@ class Options(NamedTuple):
         chunksize: int | None = None,
         secrets: placement.Names = (),
         checkpoint: bool = False,
+        variables: bool = True,
         **needs: Any,
     ) -> Options:
         if unknown := sorted(set(needs) - set(placement.KEYWORDS)):
@@ -78,7 +80,8 @@ class Options(NamedTuple):
         paths = project_files.check(files)
         needs = {keyword: _plain(value) for keyword, value in needs.items()}
         require, secret_names = placement.check(**needs), placement.check_secrets(secrets)
-        return cls(package_source.check_env(env), paths, names, chunksize, require, needs, secret_names, checkpoint)
+        env, variables = package_source.check_env(env), placement.check_variables(variables)
+        return cls(env, paths, names, chunksize, require, needs, secret_names, checkpoint, variables)
 
     def keywords(self) -> dict[str, Any]:
         """Returns the arguments of check in a form that JSON can hold."""
@@ -89,6 +92,7 @@ class Options(NamedTuple):
             "chunksize": self.chunksize,
             "secrets": self.secrets,
             **({"checkpoint": True} if self.checkpoint else {}),  # earlier releases can retry the other jobs
+            **({} if self.variables else {"variables": False}),
             **self.needs,
         }
 
@@ -177,6 +181,7 @@ def submit(
             checkpoint=options.checkpoint,
             secrets=tuple(options.secrets),
             require=options.require,
+            seals=options.variables,
         )
         lacking = sorted(set(header.get("sent", ())).difference(shipped.names, modules.BUNDLED))
         if lacking and options.env == package_source.CALLER:  # the mesh keeps them only while a job needs them
@@ -206,6 +211,7 @@ def submit(
             "items": count,
             "require": shipped.restrict(options.require),
             "secrets": options.secrets,
+            **({"sealed_env": shipped.sealed} if shipped.sealed else {}),
             "policy": {"wait_for_node": True, **({"script": True} if options.checkpoint else {}), **policy},
             "memory": api.NO_LIMIT,  # see supervisor
             "output": api.NO_LIMIT,

@@ -127,8 +127,11 @@ class Definitions:
         names = (name,) if name else tuple(n for n in usage.of(function.__code__).globals if n not in INTRINSIC)
         return Version(*version[:-1], self._prepare(names, False, version)) if names else version
 
-    def pack(self, value: Any, version: Version | None = None) -> Packed:
-        """Pickles a value for unpickling.unpack, and takes snapshots of the globals that it uses."""
+    def pack(self, value: Any, version: Version | None = None, is_inherited: bool = False) -> Packed:
+        """Pickles a value for unpickling.unpack, and takes snapshots of the globals that it uses.
+
+        is_inherited says that multiprocessing would pass the value by forking, as it does an initializer's arguments.
+        """
         version = version or versions.current()
         writer = Writer(self._snapshots.keep)
         packer = Packer(
@@ -136,6 +139,7 @@ class Definitions:
         )
         blobs: list[Blob] = []
         packer.blobs = blobs if self._snapshots.keep else None
+        packer.is_inherited = packer.maps_memory = is_inherited
         packer.dump(value)
         data = writer.finish()
         if not isinstance(data, bytes):

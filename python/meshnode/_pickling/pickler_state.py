@@ -15,4 +15,6 @@ class PicklerState:
         self.held: list[Any] = []  # must stay alive while the receiver may use the value
         self.here = False  # whether only this machine can use the value
         self.single_use = single_use  # whether the pickle is loaded at most once
+        self.is_inherited = False  # whether a fork would inherit the value, and so share its shared memory
+        self.maps_memory = False  # whether the receiver may map that memory, which needs this process to outlive it
         self.blobs: list[Any] | None = None  # those that the receiver will fetch; None if it cannot

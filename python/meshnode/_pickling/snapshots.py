@@ -122,6 +122,8 @@ class _SnapshotPacker(Packer):
         self.refers: set[int] = set()
         buffer_callback = file.buffer if isinstance(file, Writer) else None
         super().__init__(file, resource_reducer_for, snapshots.single_use, None, snapshots.reducer, buffer_callback)
+        self.is_inherited = True
+        self.maps_memory = snapshots.keep is not None
 
     def persistent_id(self, obj: Any) -> Any:
         """Returns a list for an object of an earlier snapshot, and a tuple for one of a module.

@@ -6,6 +6,9 @@ import os
 import sys
 from typing import Any
 
+from .._system import sandbox
+from .._system.machine import node_name
+
 _REFUSED = {"multiprocessing." + name for name in ("queues", "sharedctypes", "synchronize")}
 
 
@@ -44,7 +47,16 @@ def _reduce_proxy(packer: Any, proxy: Any) -> Any:
     if isinstance(token.address, str):  # a Unix socket
         packer.here = True
         options = {**options, "authkey": bytes(proxy._authkey)}
-    return rebuild, (kind, token, serializer, options)
+    return _connect_proxy, (rebuild, kind, token, serializer, options)
+
+
+def _connect_proxy(rebuild: Any, *args: Any) -> Any:
+    try:
+        return rebuild(*args)
+    except OSError as e:
+        place = f"in the sandbox on {node_name()}" if sandbox.active() else f"on {node_name()}"
+        text = f"cannot reach a manager of multiprocessing from a worker {place} ({e.strerror or e})"
+        raise RefusedError(f"{text}: use meshnode.Manager(), whose objects work on every node") from e
 
 
 def _authentication_key() -> bytes:

@@ -20,7 +20,7 @@ import types
 from collections.abc import Mapping
 from typing import Any, Callable, NamedTuple
 
-from . import blob_cache, fingerprints, usage
+from . import blob_cache, fingerprints, shared_copies, usage
 
 MAIN = "__main__"
 BUNDLE = struct.Struct(">Q")  # precedes a call: the number of its bundle, or 0
@@ -166,6 +166,8 @@ class Received:
                 main.pop(name, None)  # an earlier version must not be used by mistake
                 return
             main[name] = self._create(d)
+            if d.recipe:
+                shared_copies.watch_recreated(name, main[name])
             self.versions[name], self._given[name] = d, (main[name], _mark(main[name]))
             self.faults.pop(name, None)
 

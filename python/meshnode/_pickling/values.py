@@ -20,7 +20,7 @@ from typing import Any, Callable, Optional
 
 import cloudpickle
 
-from . import classes, imported, standard, unpickling, usage
+from . import classes, imported, memmaps, standard, unpickling, usage
 from .pickler_state import PicklerState, ResourceReducer
 from .split_pickles import Call as Call
 from .unpickling import INTRINSIC, MAIN, received
@@ -99,6 +99,8 @@ class Packer(cloudpickle.Pickler, PicklerState):  # type: ignore[misc]
         if kind is io.TextIOWrapper and obj not in (sys.stdout, sys.stderr):
             return self.open_file(obj)
         reduced = self._reducer(self, obj) if self._reducer else NotImplemented
+        if reduced is NotImplemented and self.is_inherited:
+            reduced = memmaps.reduce(self, obj)
         return standard.reduce(self, obj) if reduced is NotImplemented else reduced
 
     def by_name(self, name: str) -> bool:

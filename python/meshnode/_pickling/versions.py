@@ -1,7 +1,8 @@
 """The state of the program at the moment of a call, which the worker that runs the call takes on.
 
 A version has the bindings of the main module's globals (see definitions), and what the program has changed
-since it started: variables, the source of its own modules, and their attributes (see origins).
+since it started: variables, the source of its own modules, and their attributes (see origins). The
+variables include credentials, which _caller.variables removes before a version leaves this machine.
 """
 
 from __future__ import annotations
@@ -18,7 +19,7 @@ from typing import Any, NamedTuple
 
 from .._packages import modules
 from .._system import search_time, variables
-from .._system.output import first_few, report_once
+from .._system.output import report_once
 from . import edits, fingerprints, imported, origins, usage
 from .baselines import Baseline
 from .messages import resource_reducer_for
@@ -69,7 +70,6 @@ class _Sent(NamedTuple):
 class _Tracker:
     def __init__(self) -> None:
         self.lock = threading.RLock()
-        self.withheld: set[str] = set()
         self._numbers = itertools.count(1)
         self._base: Any = lambda: None
         self._changes = Changes(0, {}, {}, {}, ())
@@ -134,9 +134,7 @@ class _Tracker:
                 value == origins.first_variables.get(name) and name not in self._variables
             ):
                 continue
-            if value and variables.is_secret(name, value):
-                self.withheld.add(name)
-            elif not (value and os.path.isabs(value) and modules.installed(value)):  # a library names its own files
+            if not (value and os.path.isabs(value) and modules.installed(value)):  # a library names its own files
                 self._variables[name] = value
         return True
 
@@ -174,6 +172,7 @@ class _Tracker:
 class _AttributePacker(Packer):
     def __init__(self, file: io.BytesIO, module: str, name: str) -> None:
         super().__init__(file, resource_reducer_for)
+        self.is_inherited = True
         self._home = module, name
         self._private = name.rpartition(".")[2].startswith("_")
 
@@ -229,13 +228,6 @@ _tracker = _Tracker()
 def current() -> Version:
     """Returns the program's present version."""
     return _tracker.current()
-
-
-def warn_withheld(secrets: tuple[str, ...] = ()) -> None:
-    """Names the variables that workers on other machines do not get, except those that are sent as secrets."""
-    if names := sorted(_tracker.withheld.difference(secrets)):
-        text = f"warning: variables that look like credentials are not sent to workers ({first_few(names)})"
-        report_once(("withheld", *names), f"{text}: store them with meshnode secret set, and pass secrets=[...]")
 
 
 os.register_at_fork(after_in_child=lambda: setattr(_tracker, "lock", threading.RLock()))

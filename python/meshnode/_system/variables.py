@@ -1,11 +1,24 @@
-"""Tells the environment variables that belong to a program from those that describe its machine."""
+"""Where the environment variables of this process come from. _caller.variables selects those that travel."""
 
 from __future__ import annotations
 
 import os
 import re
 
-# The node or the worker's command sets these, or a terminal or a notebook's kernel does.
+# The kinds of variables. The first three are those of the Go package jobenv.
+ORDINARY, OF_MACHINE, CREDENTIAL, UNKNOWN = "ordinary", "machine", "credential", "unknown"
+
+# In a task of a job, it lists the names of the job's secrets.
+SECRET_NAMES = "MESHNODE_SECRETS"
+
+# A worker records here what its program has given it, so that it can do the same for its own workers.
+inherited: frozenset[str] | None = None  # the names that it started with; None if this process is no worker
+are_filtered = True  # whether its program applies the filter to all that it sends
+approved: dict[str, str] = {}  # the values that have passed that filter
+withheld: dict[str, str] = {}  # the kinds of those that have not
+
+# Workers do not follow a program's assignments to these. The node or the worker's command sets them, or a terminal
+# or a notebook's kernel does.
 _OF_MACHINE = re.compile(
     r"(MESHNODE|LD|DYLD|LC|XDG|MALLOC|CONDA|QT|JPY|PYDEVD|PYTEST|KMP)_.*|PYTHON.*|.*_VISIBLE_DEVICES|.*_THREADS|.*PAGER"
     r"|PATH|HOME|USER|LOGNAME|SHELL|(OLD)?PWD|TE?MP(DIR)?|LANG|TERM|COLUMNS|LINES|.*COLOR.*|MPLBACKEND|VIRTUAL_ENV"
@@ -23,12 +36,20 @@ _SECRET_VALUE = re.compile(r"://[^/\s]*@|PRIVATE KEY|^Bearer |(?i:password|key|t
 _CONTROL_IN_PS = r"(?:[ ?.]|\\[0-7]{3}|\\?\^.)"
 
 
+def inherit(values: dict[str, str], filtered: bool) -> None:
+    """Records the variables that this worker has started with."""
+    global inherited, are_filtered
+    inherited, are_filtered = frozenset(values), filtered
+    if filtered:
+        approved.update(values)
+
+
 def of_machine(name: str) -> bool:
     return _OF_MACHINE.fullmatch(name) is not None
 
 
 def is_secret(name: str, value: str) -> bool:
-    """Reports whether a variable may hold a credential, such as one that load_dotenv has set."""
+    """Reports whether a module's attribute may hold a credential, such as one that it has read from a file."""
     is_key = _KEY_NAME.search(name) and _KEY_VALUE.search(value)
     return bool(is_key or _SECRET_NAME.search(name) or _SECRET_VALUE.search(value))
 

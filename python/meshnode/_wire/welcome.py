@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 
 if TYPE_CHECKING:
     from .._packages.package_source import Catalog
+    from .._pickling.log_records import Configuration
 
 
 class Local(NamedTuple):
@@ -31,6 +32,9 @@ class Welcome(NamedTuple):
     argv: list[str]
     log_level: int | None
     settings: dict[str, Any]  # see library_settings
+    logging: Configuration | None
+    variables: dict[str, str]  # see _caller.variables
+    withheld: dict[str, str]  # the kinds of the others
     initial: bytes  # the pickled initializer and its arguments, if any
     limit: int | None  # of tasks
     local: Local | None

@@ -17,6 +17,7 @@ from typing import Any, NamedTuple
 
 from .._pickling import fingerprints, origins, usage
 from .._pickling.unpickling import MAIN, Attribute, Changes, received
+from .._system import variables
 from .._system.output import report_once
 
 _Key = tuple[str, str]  # a module and an attribute
@@ -55,6 +56,8 @@ class Follower:
                 os.environ.pop(name, None)
             else:
                 os.environ[name] = value
+                if variables.are_filtered:
+                    variables.approved[name] = value
         for f in list(usage.memoized) if changes.clears != before.clears else ():
             if changes.clears.get(usage.label(f)) != before.clears.get(usage.label(f)):
                 usage.clear(f)

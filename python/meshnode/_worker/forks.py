@@ -17,6 +17,7 @@ import sys
 import threading
 from typing import TYPE_CHECKING, Any, Callable
 
+from .._pickling import shared_copies
 from .._pickling.unpickling import Exit
 from .._sync import shares
 from .._wire import frames
@@ -63,10 +64,8 @@ class WorkerLink(Link):
 
     def _prepare(self) -> None:
         if self._address is None:
-            import socket
-
             self._worker = shares.name
-            self._listener, self._address = socket.socketpair()
+            self._listener, self._address = _socket_pair()
             threading.Thread(target=self._accept, args=(self._listener,), name="meshnode-forks", daemon=True).start()
 
     def _enter(self) -> None:
@@ -89,7 +88,7 @@ class WorkerLink(Link):
         import socket
 
         assert self._address is not None
-        mine, theirs = socket.socketpair()
+        mine, theirs = _socket_pair()
         with theirs:
             socket.send_fds(self._address, [b"."], [theirs.fileno()])
         mine.sendall(frames.frame(frames.STARTED, shares.name.encode()))
@@ -111,6 +110,7 @@ class WorkerLink(Link):
             for descriptor in descriptors:
                 os.set_inheritable(descriptor, False)
                 connection = socket.socket(fileno=descriptor)
+                connection.settimeout(None)
                 link = Link(functools.partial(_write, connection, threading.RLock()), handlers)
                 threading.Thread(target=_read, args=(connection, link), name="meshnode-fork", daemon=True).start()
 
@@ -122,6 +122,16 @@ class WorkerLink(Link):
                 self.post(kind, *args)
         finally:
             respond(True, None)
+
+
+def _socket_pair() -> tuple[socket.socket, socket.socket]:
+    """Returns sockets that ignore the program's default timeout."""
+    import socket
+
+    pair = socket.socketpair()
+    for end in pair:
+        end.settimeout(None)
+    return pair
 
 
 def _write(connection: socket.socket, lock: Any, part: bytes) -> None:
@@ -154,10 +164,14 @@ def _is_open(connection: socket.socket) -> bool:
 
 
 def call(func: Callable[..., Any], args: Any, kwds: Any) -> Any:
-    """Calls a function. A fork that returns from it exits, since only the worker may reply."""
+    """Runs a task, which fails if it has changed a copy of shared memory.
+
+    A fork that returns from the function exits, since only the worker may reply.
+    """
     process, status = os.getpid(), 1
     try:
         value = func(*args, **kwds)
+        shared_copies.check()
         status = 0
         return value
     except Exit as e:

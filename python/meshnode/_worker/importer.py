@@ -218,13 +218,18 @@ class AfterImport:
             sys.meta_path.insert(0, self)
 
     def find_spec(self, name: str, path: Sequence[str] | None, target: ModuleType | None = None) -> ModuleSpec | None:
-        spec = importlib.machinery.PathFinder.find_spec(name, path) if name == self._name else None
+        if name != self._name:
+            return None
+        finders: list[Any] = sys.meta_path
+        later = (finder for finder in finders[finders.index(self) + 1 :] if hasattr(finder, "find_spec"))
+        spec: ModuleSpec | None = next(filter(None, (finder.find_spec(name, path, target) for finder in later)), None)
         if spec is not None and spec.loader is not None:
             execute = spec.loader.exec_module
 
             def exec_module(module: ModuleType) -> None:
                 execute(module)
-                self._then(module)
+                if module.__name__ == name:  # an archive has one loader for all its modules
+                    self._then(module)
 
             spec.loader.exec_module = exec_module  # type: ignore[method-assign]
         return spec

@@ -3,18 +3,19 @@
 from __future__ import annotations
 
 import functools
+import importlib
 import os
 import sys
 from types import ModuleType
 from typing import TYPE_CHECKING
 
-from .._pickling import library_settings, origins, unpickling
+from .._pickling import library_settings, log_records, origins, unpickling
 from .._sync import shares
 from .._system import sandbox
 from .._system.machine import identity, node_name
 from .._wire.link import Link
 from .._wire.welcome import Local, Welcome
-from . import importer
+from . import importer, variables
 
 if TYPE_CHECKING:
     from .._packages.package_source import Catalog
@@ -36,6 +37,7 @@ def apply(link: Link, welcome: Welcome, mirror: importer.Mirror) -> None:
     temporary = os.getcwd()
     if welcome.local is not None:
         _enter(welcome.local)
+    variables.apply(link, welcome)
     if welcome.files and identity(os.curdir) != welcome.files_identity:  # the files are not all here
         os.chdir(temporary)
     home = temporary if os.getcwd() == temporary else None
@@ -46,7 +48,11 @@ def apply(link: Link, welcome: Welcome, mirror: importer.Mirror) -> None:
     importer.install(mirror, own, welcome.modules[1])
     # Importing multiprocessing would slow the start of every worker.
     importer.AfterImport("multiprocessing.process", lambda process: _identify(process, link, welcome)).install()
-    library_settings.write(welcome.settings)
+    library_settings.write(welcome.settings, lambda name, then: importer.AfterImport(name, then).install())
+    if (logs := welcome.logging) is not None:
+        importer.AfterImport("logging", lambda module: log_records.forward(module, logs, link, welcome.title)).install()
+        if logs.captures_warnings:
+            importlib.import_module("logging")
     if welcome.log_level is not None:
         import multiprocessing
 

@@ -41,18 +41,19 @@ def init(
     env: str = "caller",
     files: Paths = (),
     secrets: Sequence[str] = (),
+    variables: bool = True,
     **others: Any,
 ) -> contextlib.AbstractContextManager[Any]:
     """Connects to this machine's node, or starts a private one. The first use of anything else does that too.
 
-    num_cpus limits the tasks of one kind that run at once. env, files and secrets are as for meshnode.Pool.
+    num_cpus limits the tasks of one kind that run at once. env, files, secrets and variables are as for Pool.
     Keywords that concern only Ray's own processes are ignored, and those that could change a result are refused.
     The result is a context manager that calls shutdown.
     """
     if address not in (None, "auto", "local"):
         raise ValueError(f"there is no head node at {address!r}: start a node here with meshnode start, and omit it")
     _options.check_init(others)
-    options = {"env": env, "files": files, "secrets": secrets}
+    options = {"env": env, "files": files, "secrets": secrets, "variables": variables}
     _, is_new = _session.start(math.ceil(num_cpus or 0), others.get("num_gpus") == 0, options)
     if not is_new and not ignore_reinit_error:
         raise RuntimeError("init has been called already: call shutdown first, or pass ignore_reinit_error=True")

@@ -37,7 +37,7 @@ def create(target: Any, args: Any, kwargs: Any, options: dict[str, Any], methods
         raise ValueError('an actor with lifetime="detached" needs a name, by which get_actor finds it')
     client = _session.client()
     args, kwargs = _resolved(client, args, kwargs)
-    inherited = {name: client.setup.options[name] for name in ("env", "files")}
+    inherited = {name: client.setup.options[name] for name in ("env", "files", "variables")}
     if not isinstance(client, WorkerClient):  # only the program's node has them
         inherited["secrets"] = client.setup.options["secrets"]
     with client.waiting() or contextlib.nullcontext():  # the actor may need this task's slot to start

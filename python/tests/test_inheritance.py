@@ -1,0 +1,315 @@
+"""What a forked worker would inherit: variables, settings, log handlers and shared memory."""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import subprocess
+import sys
+import tempfile
+import textwrap
+import unittest
+from pathlib import Path
+from typing import ClassVar
+
+import machines
+
+import meshnode
+
+PRELUDE = "import os, sys, meshnode\n"
+TOKEN = "c2VjcmV0IG9mIHRoZSB0ZXN0"
+
+FILL = """
+    import mmap, multiprocessing, numpy
+    from multiprocessing.shared_memory import SharedMemory
+    block = SharedMemory(create=True, size=64)
+    arrays = {
+        "file": numpy.memmap("out", "f8", "w+", offset=16, shape=(3, 4), order="F")[1:, ::2],
+        "large": numpy.memmap("large", "f8", "w+", shape=1 << 18),
+        "Array": numpy.frombuffer(multiprocessing.Array("d", 8).get_obj())[2:],
+        "RawArray": numpy.ctypeslib.as_array(multiprocessing.RawArray("d", 8)),
+        "block": numpy.ndarray(8, "f8", block.buf)[::-1],
+    }
+    def keep(given):
+        global out
+        out = given
+    def fill():
+        out.flat[1] = 5
+    def total():
+        return float(out.sum()), out.flags.writeable
+    def attempt(pool):
+        before = pool.apply(total)
+        try:
+            pool.apply(fill)
+        except meshnode.MeshError as e:
+            assert "only a copy of that shared memory" in str(e) and pool.apply(total) == before, e
+            return before, "failed"
+        return before, float(out.flat[1])
+    for out in arrays.values():
+        out.flat[:2] = 1, 0
+        with meshnode.Pool(1) as pool:
+            print(*attempt(pool))
+    out.flat[1] = 0
+    with meshnode.Pool(1, keep, (out,)) as pool:
+        print(*attempt(pool))
+    out.flat[1] = 0
+    child = meshnode.Process(target=numpy.put, args=(out, 1, 7))
+    child.start()
+    child.join()
+    print(child.exitcode, out[1])
+    del out, arrays, child
+    block.unlink()
+    sys.stdout.flush()
+    os._exit(0)
+"""
+
+
+@unittest.skipUnless(machines.BINARY, "MESHNODE_BIN is not set")
+class InheritanceTest(unittest.TestCase):
+    flags: ClassVar[list[str]]
+    root: Path
+    laptop: Path
+
+    @classmethod
+    def setUpClass(cls) -> None:
+        if "--sandbox" in cls.flags and (refusal := machines.sandbox_refusal()):
+            raise unittest.SkipTest(refusal)
+        stack = contextlib.ExitStack()
+        cls.addClassCleanup(stack.close)
+        cls.root = Path(stack.enter_context(tempfile.TemporaryDirectory()))
+        cls.laptop = stack.enter_context(machines.mesh(cls.root, cls.flags))
+
+    def run_program(self, source: str, module: str = "", **variables: str) -> tuple[list[str], list[str]]:
+        """Returns the lines of a program's standard output and error. module is the source of own.py."""
+        project = Path(tempfile.mkdtemp(dir=self.laptop))
+        (project / "main.py").write_text(PRELUDE + textwrap.dedent(source))
+        (project / "own.py").write_text(textwrap.dedent(module))
+        environment = {
+            "PATH": os.environ["PATH"],
+            "PYTHONPATH": str(Path(meshnode.__file__).parents[1]),
+            "MESHNODE_BIN": machines.BINARY,
+            "MESHNODE_DIR": str(self.laptop / ".meshnode"),
+            "XDG_CACHE_HOME": str(self.laptop / "cache"),
+            **variables,
+        }
+        command = [sys.executable, "main.py"]
+        done = subprocess.run(
+            command, cwd=project, env=environment, capture_output=True, text=True, timeout=machines.LIMIT
+        )
+        self.assertEqual(done.returncode, 0, done.stderr)
+        errors = [line for line in done.stderr.splitlines() if not line.startswith("meshnode: sending ")]
+        return done.stdout.splitlines(), errors
+
+    def expect(self, got: tuple[list[str], list[str]], output: list[str], *errors: str) -> None:
+        self.assertEqual(got[0], output, got[1])
+        self.assertEqual(len(got[1]), len(errors), got[1])
+        for line, pattern in zip(got[1], errors):
+            self.assertRegex(line, pattern)
+
+
+class TestSandboxed(InheritanceTest):
+    flags: ClassVar[list[str]] = ["--sandbox"]
+
+    def test_ordinary_variables_travel(self) -> None:
+        source = """
+            import own
+            from meshnode import ray
+            def rate(_=None):
+                return own.RATE, os.popen("echo $RATE").read().strip()
+            def nested(_=None):
+                with meshnode.Pool(1) as inner:
+                    return inner.apply(rate)
+            for variables in True, False:
+                with meshnode.Pool(1, variables=variables) as pool:
+                    print(pool.apply(rate), pool.apply(nested))
+                print(*meshnode.submit(nested, [0], variables=variables).results())
+            with meshnode.Executor(1) as executor:
+                print(executor.submit(rate).result(), ray.get(ray.remote(rate).remote()))
+        """
+        got = self.run_program(source, "import os\nRATE = os.getenv('RATE')", RATE="5", API_TOKEN=TOKEN)
+        sent, unset = "('5', '5')", "(None, '')"
+        self.expect(got, [f"{sent} {sent}", sent, f"{unset} {unset}", unset, f"{sent} {sent}"])
+
+    def test_credentials_stay_and_nothing_is_stored_in_clear_text(self) -> None:
+        source = f"""
+            def leaked(_=None):
+                return sorted(name for name, value in os.environ.items() if {TOKEN[::-1]!r}[::-1] in value)
+            os.environ["SET_HERE"] = os.environ["ORDINARY"]
+            with meshnode.Pool(1) as pool:
+                print(pool.apply(leaked))
+                os.environ["ORDINARY"] = "https://ada:" + os.environ["API_TOKEN"] + "@example.org"
+                print(pool.apply(leaked))
+            print(*meshnode.submit(leaked, [0]).results())
+        """
+        names = ("ORDINARY", "API_TOKEN", "LANGCHAIN_API_KEY", "LD_SDK_KEY", "PYTHONANYWHERE_TOKEN")
+        got = self.run_program(source, **dict.fromkeys(names, TOKEN))
+        self.expect(got, ["['ORDINARY', 'SET_HERE']", "['SET_HERE']", "['SET_HERE']"], r"not sent .*\(ORDINARY\)")
+        stored = (path for path in self.root.glob("*/.meshnode/**/*") if path.is_file())
+        self.assertEqual([path for path in stored if TOKEN.encode() in path.read_bytes()], [])
+
+    def test_reading_a_withheld_variable_warns(self) -> None:
+        source = """
+            import shutil
+            def read():
+                shutil.get_terminal_size()  # a library that reads COLUMNS
+                return os.getenv("API_TOKEN"), "ENV" in os.environ, os.getenv("UNSET")
+            with meshnode.Pool(1) as pool:
+                print(pool.apply(read))
+        """
+        got = self.run_program(source, API_TOKEN=TOKEN, OTHER_TOKEN=TOKEN, ENV="live", COLUMNS="80")
+        self.expect(got, ["(None, False, None)"], "API_TOKEN, which looks like a cred", "ENV, which describes this")
+
+    def test_secrets_are_not_passed_on(self) -> None:
+        node = [machines.BINARY, "--dir", str(self.laptop / ".meshnode")]
+        subprocess.run([*node, "secret", "set", "PLAIN"], input=b"a plain word", check=True, capture_output=True)
+        source = """
+            def has():
+                return "PLAIN" in dict(os.environ), os.getenv("RATE")
+            def nested(_=None):
+                with meshnode.Pool(1) as inner:
+                    return has(), inner.apply(has)
+            with meshnode.Pool(1, secrets=["PLAIN"]) as pool:
+                print(*pool.apply(nested))
+            print(*meshnode.submit(nested, [0], secrets=["PLAIN"]).results()[0])
+            os.environ.update(MESHNODE_JOB="a script", MESHNODE_SECRETS="OTHER,PLAIN")
+            with meshnode.Pool(1) as pool:
+                print(pool.apply(has))
+        """
+        got = self.run_program(source, RATE="5", PLAIN="the shell's")
+        self.expect(got, ["(True, '5') (False, '5')"] * 2 + ["(False, '5')"])
+
+    def test_nothing_travels_without_the_filter(self) -> None:
+        source = """
+            from unittest import mock
+            os.environ["SET_HERE"] = "1"
+            with mock.patch("meshnode._client.receiver_process.ask", return_value={}), meshnode.Pool(1) as pool:
+                print(pool.apply(lambda: sorted({"RATE", "SET_HERE"} & set(os.environ))))
+        """
+        self.expect(self.run_program(source, RATE="5"), ["[]"], "do not get this program's variables .* older")
+
+    def test_settings(self) -> None:
+        source = """
+            import calendar, csv, locale, multiprocessing, numpy, socket, threading, time, warnings
+            class Mine(UserWarning):
+                pass
+            sys.setrecursionlimit(5000)
+            os.umask(0o027)
+            threading.stack_size(1 << 24)
+            warnings.simplefilter("error", Mine)
+            warnings.filterwarnings("ignore", "quiet")
+            locale.setlocale(locale.LC_TIME, "C.UTF-8")
+            csv.field_size_limit(1 << 20)
+            csv.register_dialect("pipes", delimiter="|")
+            socket.setdefaulttimeout(0.05)
+            calendar.setfirstweekday(6)
+            numpy.set_printoptions(precision=2)
+            def view():
+                warnings.warn("quiet")
+                try:
+                    warnings.warn("loud", Mine)
+                except Mine as e:
+                    raised = str(e)
+                if (child := os.fork()) == 0:
+                    time.sleep(0.2)  # longer than the timeout
+                    print("forked", flush=True)
+                    os._exit(0)
+                os.waitpid(child, 0)
+                return (sys.getrecursionlimit(), os.umask(0), threading.stack_size(), raised,
+                    locale.setlocale(locale.LC_TIME), csv.field_size_limit(), next(csv.reader(["a|b"], "pipes")),
+                    socket.getdefaulttimeout(), calendar.firstweekday(), str(numpy.array([1 / 3])))
+            with meshnode.Pool(1) as pool:
+                print(pool.apply(view) == view())
+        """
+        self.expect(self.run_program(source), ["forked", "forked", "True"])
+
+    def test_log_records_reach_the_programs_handlers(self) -> None:
+        module = """
+            import logging, sys
+            log = logging.getLogger("own")
+            log.propagate = False
+            log.addHandler(logging.StreamHandler(sys.stdout))
+        """
+        source = """
+            import logging, threading, own
+            form = "%(processName).8s %(levelname)s %(message)s"
+            logging.basicConfig(filename="log", level=logging.INFO, format=form)
+            logging.getLogger("quiet").setLevel(logging.ERROR)
+            log = logging.getLogger("main")
+            def work(n):
+                logging.basicConfig(level=logging.DEBUG)
+                log.info("item %d", n, extra={"lock": threading.Lock()})
+                log.debug("hidden")
+                logging.getLogger("quiet").warning("hidden")
+                own.log.warning("once")
+                try:
+                    1 / n
+                except ZeroDivisionError:
+                    logging.exception("failed")
+            with meshnode.Pool(1) as pool:
+                pool.map(work, range(2))
+            print(*(line for line in open("log") if not line.startswith(" ")), sep="", end="")
+        """
+        failure = ["MeshPool ERROR failed", "Traceback (most recent call last):", "ZeroDivisionError: division by zero"]
+        want = ["once", "once", "MeshPool INFO item 0", *failure, "MeshPool INFO item 1"]
+        self.expect(self.run_program(source, module), want)
+
+    def test_a_write_to_shared_memory_fails(self) -> None:
+        output, errors = self.run_program(FILL)
+        self.assertEqual(output, ["(1.0, True) failed"] * 6 + ["1 0.0"], errors)
+        self.assertNotIn("warning", "".join(errors))
+
+    def test_a_write_to_an_anonymous_mapping_fails(self) -> None:
+        source = """
+            import mmap
+            memory = mmap.mmap(-1, 8)
+            def fill(n):
+                memory[0] = n
+            if __name__ == "__main__":
+                with meshnode.Pool(1) as pool:
+                    pool.apply(fill, (0,))
+                    pool.apply_async(fill, (1,), error_callback=print).wait()
+        """
+        self.assertRegex(self.run_program(source)[0][0], "^a task has changed the mmap memory")
+
+    def test_joblib(self) -> None:
+        source = """
+            import joblib, meshnode.joblib, numpy
+            def run(function, *args):
+                return joblib.Parallel(2, backend="meshnode")([joblib.delayed(function)(*args)])[0]
+            out = numpy.memmap("out", "i8", "w+", shape=4)
+            out[0] = 3
+            print(run(numpy.sum, out), run(run, abs, -2))
+            try:
+                run(numpy.put, out, 1, 1)
+            except meshnode.MeshError as e:
+                print(str(e).split(",")[0])
+        """
+        self.expect(self.run_program(source), ["3 2", "a task has changed the memmap of out"])
+
+    def test_an_unreachable_manager_is_named(self) -> None:
+        source = """
+            import multiprocessing.managers
+            with multiprocessing.managers.SyncManager(("127.0.0.1", 0)) as manager, meshnode.Pool(1) as pool:
+                pool.apply_async(len, (manager.dict(),), error_callback=print).wait()
+        """
+        self.assertRegex(self.run_program(source)[0][0], r"^cannot reach a manager .* use meshnode.Manager\(\)")
+
+
+class TestOnThisMachine(InheritanceTest):
+    @classmethod
+    def setUpClass(cls) -> None:
+        directory = tempfile.TemporaryDirectory()
+        cls.addClassCleanup(directory.cleanup)
+        cls.laptop = Path(directory.name)  # it has no node, so each program starts a private one
+
+    def test_writes_to_shared_memory_reach_the_program(self) -> None:
+        output, errors = self.run_program(FILL)
+        self.assertEqual(output, ["(1.0, True) 5.0"] * 6 + ["0 7.0"], errors)
+
+    def test_all_variables_arrive(self) -> None:
+        source = """
+            with meshnode.Pool(1) as pool:
+                os.environ["LATE_TOKEN"] = "b"
+                print(pool.map(os.getenv, ["API_TOKEN", "LATE_TOKEN"]))
+        """
+        self.expect(self.run_program(source, API_TOKEN="a"), ["['a', 'b']"])
