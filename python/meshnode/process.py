@@ -208,7 +208,8 @@ def _bootstrap(process: Any) -> NoReturn:
         except OSError as e:
             startup.add_file_hint(e)
             raise
-        shared_copies.check()
+        finally:
+            shared_copies.check()
 
     if "run" not in vars(process):
         process.run = run

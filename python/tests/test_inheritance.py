@@ -258,18 +258,26 @@ class TestSandboxed(InheritanceTest):
         self.assertEqual(output, ["(1.0, True) failed"] * 6 + ["1 0.0"], errors)
         self.assertNotIn("warning", "".join(errors))
 
-    def test_a_write_to_an_anonymous_mapping_fails(self) -> None:
+    def test_a_write_to_memory_that_a_worker_has_recreated_warns(self) -> None:
+        module = """
+            import multiprocessing, numpy
+            count = multiprocessing.Value("i")
+            view = numpy.frombuffer(multiprocessing.RawArray("d", 2))
+        """
         source = """
-            import mmap
+            import mmap, own
             memory = mmap.mmap(-1, 8)
             def fill(n):
-                memory[0] = n
+                memory[0] = own.count.value = own.view[1] = n
             if __name__ == "__main__":
                 with meshnode.Pool(1) as pool:
                     pool.apply(fill, (0,))
-                    pool.apply_async(fill, (1,), error_callback=print).wait()
+                    print("unchanged", file=sys.stderr)
+                    pool.apply(fill, (1,))
         """
-        self.assertRegex(self.run_program(source)[0][0], "^a task has changed the mmap memory")
+        got, errors = self.run_program(source, module)
+        warnings = (f"warning: a task has changed {name}, " for name in ("memory", "own.count", "own.view"))
+        self.expect((got, errors[:1] + sorted(errors[1:])), [], "unchanged", *warnings)
 
     def test_joblib(self) -> None:
         source = """

@@ -40,7 +40,7 @@ def reduce(packer: Any, obj: Any) -> Any:
     memory = None if owner is None else _shared_memory(owner)
     if memory is None:
         return NotImplemented
-    if packer.blobs is not None and hasattr(owner, "_wrapper"):
+    if packer.blobs is not None and _is_raw_value(owner):
         packer.held.append(owner)  # the block of an Array is reused once it is collected
     return _with_copy(obj, memory, packer.maps_memory)
 
@@ -64,6 +64,32 @@ def is_writable_memmap(obj: Any) -> bool:
     return owner is not None and isinstance(owner, sys.modules["numpy"].memmap) and owner.mode in ("r+", "w+")
 
 
+def watch_recreated(name: str, value: Any) -> None:
+    """Watches a global that a worker has created itself, if it is shared memory without a file."""
+    owner = _owner(value)
+    owner = value if owner is None else owner
+    kind = type(owner)
+    if kind.__module__ == "multiprocessing.sharedctypes" and hasattr(kind, "get_obj"):  # a Value or an Array
+        owner = owner.get_obj()
+    if _is_raw_value(owner):
+        shared_copies.watch_recreated(name, owner._wrapper.create_memoryview())
+    elif kind is mmap.mmap and shared_copies.is_shared(owner) and not _has_file(owner):
+        shared_copies.watch_recreated(name, owner)
+
+
+def _is_raw_value(obj: Any) -> bool:
+    """Reports whether an object is a RawValue or a RawArray of multiprocessing."""
+    return hasattr(type(obj), "_b_base_") and hasattr(obj, "_wrapper")
+
+
+def _has_file(mapping: mmap.mmap) -> bool:
+    try:
+        mapping.size()
+    except (OSError, ValueError):
+        return False
+    return True
+
+
 def _owner(obj: Any) -> Any:
     """Returns the object whose memory an array views, or None. The class of the array must have no other state."""
     numpy: Any = sys.modules.get("numpy")
@@ -83,7 +109,7 @@ def _shared_memory(owner: Any) -> _Memory | None:
         return _of_memmap(owner) if owner.mode in ("r+", "w+") else None
     if isinstance(owner, mmap.mmap):
         return _of_mapping(owner) if shared_copies.is_shared(owner) else None
-    if hasattr(owner, "_b_base_") and hasattr(owner, "_wrapper"):
+    if _is_raw_value(owner):
         (arena, _, _), _ = owner._wrapper._state
         return _Memory("a view of a shared Array", f"/proc/{os.getpid()}/fd/{arena.fd}", _address(arena.buffer))
     return None

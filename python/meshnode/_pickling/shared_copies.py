@@ -11,6 +11,7 @@ import weakref
 from typing import Any, Callable, NamedTuple
 
 from .._system.machine import node_name
+from .._system.output import report
 
 # The bits of an entry in Linux's pagemap. A page of a private mapping belongs to its file until it is written.
 _PRESENT_OR_SWAPPED, _OF_FILE = 3 << 62, 1 << 61
@@ -24,6 +25,7 @@ class _Copy(NamedTuple):
 
 
 _copies: list[_Copy] = []
+_recreated: dict[str, tuple[Any, bytearray]] = {}  # by name, each with its first contents
 
 
 def is_shared(mapping: mmap.mmap) -> bool:
@@ -44,19 +46,18 @@ def watch(label: str, user: Any, memory: memoryview) -> None:
         _copies.append(_Copy(label, weakref.ref(user), lambda: _undo_bytes(memory, original)))
 
 
-def watch_recreated(name: str, value: Any) -> None:
-    """Watches a global that a worker has created itself, if it is an anonymous mapping, which a fork would share."""
-    if not isinstance(value, mmap.mmap) or not is_shared(value):
-        return
-    try:
-        value.size()
-    except (OSError, ValueError):  # it has no file
-        original = bytearray(value)
-        _copies.append(_Copy(f"the mmap {name}", lambda: value, lambda: _undo_bytes(value, original)))
+def watch_recreated(name: str, memory: Any) -> None:
+    """Watches shared memory that this worker has created itself, where a fork would have the program's.
+
+    A write only causes a warning, because the memory may be meant for the task's own processes.
+    """
+    _recreated[name] = memory, bytearray(memory)
 
 
 def check() -> None:
     """Raises MeshError if a copy has been written since the last check. Later tasks find it unchanged."""
+    if _recreated:
+        _check_recreated()
     if not _copies:
         return
     written = []
@@ -71,8 +72,16 @@ def check() -> None:
         raise MeshError(f"{text}: let the task return the values, and assign them in the program")
 
 
-def _undo_bytes(memory: Any, original: bytearray) -> bool:
-    if getattr(memory, "closed", False) or original == memory:  # a bytearray compares with memcmp
+def _check_recreated() -> None:
+    for name, (memory, original) in _recreated.copy().items():
+        if not getattr(memory, "closed", False) and original != memory:
+            _recreated.pop(name, None)
+            text = f"warning: a task has changed {name}, which its worker has created anew and does not share"
+            report(f"{text}: if the program needs the values, let the task return them")
+
+
+def _undo_bytes(memory: memoryview, original: bytearray) -> bool:
+    if original == memory:  # a bytearray compares with memcmp
         return False
     memory[:] = original
     return True

@@ -20,7 +20,7 @@ import types
 from collections.abc import Mapping
 from typing import Any, Callable, NamedTuple
 
-from . import blob_cache, fingerprints, shared_copies, usage
+from . import blob_cache, fingerprints, memmaps, usage
 
 MAIN = "__main__"
 BUNDLE = struct.Struct(">Q")  # precedes a call: the number of its bundle, or 0
@@ -167,7 +167,7 @@ class Received:
                 return
             main[name] = self._create(d)
             if d.recipe:
-                shared_copies.watch_recreated(name, main[name])
+                memmaps.watch_recreated(name, main[name])
             self.versions[name], self._given[name] = d, (main[name], _mark(main[name]))
             self.faults.pop(name, None)
 
