@@ -76,7 +76,7 @@ def _check_recreated() -> None:
     for name, (memory, original) in _recreated.copy().items():
         if not getattr(memory, "closed", False) and original != memory:
             _recreated.pop(name, None)
-            text = f"warning: a task has changed {name}, which its worker has created anew and does not share"
+            text = f"warning: a task has changed {name}, which its worker has created itself and does not share"
             report(f"{text}: if the program needs the values, let the task return them")
 
 
