@@ -11,7 +11,7 @@ func TestClassifyAgreesWithProjectAll(t *testing.T) {
 	for pair, want := range map[string]Kind{
 		"RATE=5":                          Ordinary,
 		"LC_ALL=de_DE.UTF-8":              Ordinary,
-		"HOME=/home/ada":                  OfMachine,
+		"HOME=/somewhere":                 OfMachine,
 		"PYTHONPATH=/opt/lib":             OfMachine,
 		"LANGCHAIN_API_KEY=x":             Credential,
 		"DB=postgres://ada:word@db/sales": Credential,
