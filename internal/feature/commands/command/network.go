@@ -17,9 +17,11 @@ type Network struct {
 	ProxyEnv []string
 }
 
-// confinedMPI keeps MPI from what a sandbox denies. Open MPI would copy large messages with process_vm_readv. UCX,
-// on which MPICH often runs, would need System V shared memory and datagram Unix sockets.
-var confinedMPI = []string{"OMPI_MCA_btl_vader_single_copy_mechanism=none", "OMPI_MCA_smsc=^cma", "UCX_TLS=^sysv,posix"}
+// confinedMPI keeps MPI from what a sandbox denies. Open MPI and MPICH would copy large messages with
+// process_vm_readv. UCX, on which MPICH often runs, would need System V shared memory and datagram Unix sockets.
+var confinedMPI = []string{
+	"OMPI_MCA_btl_vader_single_copy_mechanism=none", "OMPI_MCA_smsc=^cma", "MPIR_CVAR_CH4_CMA_ENABLE=0", "UCX_TLS=^sysv,posix",
+}
 
 // withoutUCX makes MPICH use libfabric. UCX's remaining transport, TCP, fails where loopback is the only interface.
 const withoutUCX = "MPIR_CVAR_CH4_NETMOD=ofi"
