@@ -117,16 +117,6 @@ func (s *scanner) line() (string, error) {
 	return text, nil
 }
 
-// header returns the first line, or in a table the first that has a value.
-func (s *scanner) header() (string, error) {
-	for {
-		text, err := s.line()
-		if err != nil || !s.format.table || strings.Trim(s.format.Columns.ReplaceAllString(text, ""), whitespace+`"`) != "" {
-			return text, err
-		}
-	}
-}
-
 // next returns the next record without splitting it, or io.EOF.
 func (s *scanner) next() (string, error) {
 	var pending strings.Builder
@@ -178,18 +168,23 @@ func (f Format) records(l *lineList) ([]Record, error) {
 			if err != nil {
 				return nil, err
 			}
-			for i := range record {
-				if strings.Contains(f.Trim, "l") {
-					record[i] = strings.TrimLeft(record[i], whitespace)
-				}
-				if strings.Contains(f.Trim, "r") {
-					record[i] = strings.TrimRight(record[i], whitespace)
-				}
-			}
-			out = append(out, record)
+			out = append(out, f.trim(record))
 		}
 	}
 	return out, nil
+}
+
+// trim removes whitespace from the values of a record, which it returns.
+func (f Format) trim(record Record) Record {
+	for i := range record {
+		if strings.Contains(f.Trim, "l") {
+			record[i] = strings.TrimLeft(record[i], whitespace)
+		}
+		if strings.Contains(f.Trim, "r") {
+			record[i] = strings.TrimRight(record[i], whitespace)
+		}
+	}
+	return record
 }
 
 // split divides text into columns. As in Perl, each group of the separator adds a column.
@@ -197,7 +192,7 @@ func (f Format) split(text string) (Record, error) {
 	if f.Columns == nil {
 		return Record{text}, nil
 	}
-	if f.quoted || f.table {
+	if f.quoted {
 		return f.splitQuoted(text)
 	}
 	var record Record

@@ -131,35 +131,20 @@ func (in Input) readSource(i int, r io.Reader, t *Table) ([]Record, error) {
 		format.Text = false
 	}
 	format.table = in.Header && format.isSpreadsheet()
-	s := newScanner(r, format)
-	var names Record
-	if in.Header {
-		text, err := s.header()
-		if err != nil && !errors.Is(err, io.EOF) {
-			return nil, err
-		}
-		names, err = format.split(text)
-		if slices.ContainsFunc(names, isQuoted) || isQuoted(text) {
-			format.quoted = true
-			names, err = format.split(text)
-		}
-		if err != nil {
-			return nil, err
-		}
-	}
-	l, err := s.all(in.Limit + 1)
-	if err != nil {
-		return nil, err
-	}
 	// A paired source may be longer than the limit, because the shortest source ends the pairing.
 	nextIsLinked := i+1 < len(in.Sources) && in.Sources[i+1].Linked
 	paired := !in.Link && (in.Sources[i].Linked || nextIsLinked)
-	if l.n > in.Limit && !paired {
-		return nil, in.tooMany()
+
+	read := in.readLines
+	if format.table {
+		read = in.readTable
 	}
-	records, err := format.records(l)
-	if err == nil && format.table {
-		records = slices.DeleteFunc(records, func(row Record) bool { return filled(row) == 0 })
+	names, records, err := read(newScanner(r, format), paired)
+	if err != nil {
+		return nil, err
+	}
+
+	if format.table {
 		misfit := checkWidths(names, records)
 		t.misfit = cmp.Or(t.misfit, misfit)
 		if misfit == nil {
@@ -170,7 +155,44 @@ func (in Input) readSource(i int, r io.Reader, t *Table) ([]Record, error) {
 		t.Warnings = append(t.Warnings, format.doubts(records)...)
 	}
 	t.Names = append(t.Names, names...)
-	return records, err
+	return records, nil
+}
+
+// readTable reads a spreadsheet with a header.
+func (in Input) readTable(s *scanner, paired bool) (names Record, records []Record, err error) {
+	names, records, err = newTableReader(s).all(in.Limit + 1)
+	if len(records) > in.Limit && !paired {
+		return nil, nil, in.tooMany()
+	}
+	return names, records, err
+}
+
+// readLines reads a source in which each line is a record.
+func (in Input) readLines(s *scanner, paired bool) (names Record, records []Record, err error) {
+	format := s.format
+	if in.Header {
+		text, err := s.line()
+		if err != nil && !errors.Is(err, io.EOF) {
+			return nil, nil, err
+		}
+		names, err = format.split(text)
+		if slices.ContainsFunc(names, isQuoted) || isQuoted(text) {
+			format.quoted = true
+			names, err = format.split(text)
+		}
+		if err != nil {
+			return nil, nil, err
+		}
+	}
+	l, err := s.all(in.Limit + 1)
+	if err != nil {
+		return nil, nil, err
+	}
+	if l.n > in.Limit && !paired {
+		return nil, nil, in.tooMany()
+	}
+	records, err = format.records(l)
+	return names, records, err
 }
 
 func (in Input) tooMany() error {

@@ -3,7 +3,6 @@ package parallel
 import (
 	"bufio"
 	"bytes"
-	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -102,54 +101,6 @@ func (f Format) doubts(records []Record) (warnings []string) {
 }
 
 func isQuoted(value string) bool { return strings.HasPrefix(strings.TrimLeft(value, " "), `"`) }
-
-var errOpenQuote = errors.New(`a quoted value does not end on its line (remove its line break, or read quotes as text with -d '\n')`)
-
-// splitQuoted is like split for a line of CSV, in which a value in double quotes may contain separators and
-// doubled quotes. Unless the header has quotes too, they are text if the value goes on after them.
-func (f Format) splitQuoted(text string) (record Record, err error) {
-	for {
-		value := ""
-		if isQuoted(text) {
-			inner, rest, err := cutQuoted(text)
-			if err != nil {
-				return nil, err
-			}
-			if f.quoted || f.endsValue(rest) {
-				value, text = inner, rest
-			}
-		}
-		at := f.Columns.FindStringIndex(text)
-		if at == nil {
-			return append(record, value+text), nil
-		}
-		if at[0] == at[1] {
-			return nil, f.emptySeparator()
-		}
-		record = append(record, value+text[:at[0]])
-		text = text[at[1]:]
-	}
-}
-
-// endsValue reports whether a text has only spaces before its first separator, or its end.
-func (f Format) endsValue(text string) bool {
-	return strings.Trim(f.Columns.Split(text+" ", 2)[0], " ") == ""
-}
-
-// cutQuoted returns the first quoted value of a text, and what follows it.
-func cutQuoted(text string) (value, rest string, err error) {
-	_, rest, _ = strings.Cut(text, `"`)
-	var parts []string
-	for isDoubled := true; isDoubled; {
-		part, after, closed := strings.Cut(rest, `"`)
-		if !closed {
-			return "", "", fmt.Errorf("%w: %.40s", errOpenQuote, text)
-		}
-		parts = append(parts, part)
-		rest, isDoubled = strings.CutPrefix(after, `"`)
-	}
-	return strings.Join(parts, `"`), rest, nil
-}
 
 // separator is one of tables, with its value for --colsep.
 type separator struct{ text, flag string }

@@ -26,7 +26,15 @@ func TestListsOfOtherSystems(t *testing.T) {
 		{table, "\r,,\rs,n,,\ra\r,,\r\rb,2,,\r", `["s" "n"] [["a" ""] ["b" "2"]]`},
 		{lines, "a\rb\r", `[] [["a"] ["b"]]`},
 		{Format{End: '\n', Columns: table.Columns}, "s\n\"a\"\n\n", `["s"] [["\"a\""] [""]]`},
-		{table, "\"s\"\n\"a\nb\"\n", "does not end on its line"},
+		{table, "s,n\r\n\"a\n\nb\",1\r\nc,2\r\n", `["s" "n"] [["a\n\nb" "1"] ["c" "2"]]`},
+		{table, "s,n\na,\"1\"\r\nb,\"2\"\n", `["s" "n"] [["a" "1"] ["b" "2"]]`},
+		{table, "s,n\n5\" disk,\"a, b\"\n \"c,d\" ,6\"\r\n", `["s" "n"] [["5\" disk" "a, b"] ["c,d" "6\""]]`},
+		{table, "s,n\na,1\n\"b,2\nc,3\n", "the row at line 3"},
+		{table, "s,n\n\"b,2\n", "the row at line 2"},
+		{table, "s,n\n\"b,2\n\"c\",3\n", "the row at line 2"},
+		{table, "s\n\"" + strings.Repeat("a\n", MaxValue+1), "still open"},
+		{table, "", "[] []"},
+		{Format{End: '\n', Text: true, Columns: regexp.MustCompile(" +")}, "\"s\" \"n\"\n\"a  b\"  1\n", `["s" "n"] [["a  b" "1"]]`},
 	} {
 		in := Input{Sources: []Source{{File: "list"}}, Format: c.format, Header: c.format.Columns != nil}
 		read, err := in.Read(func(string) (io.ReadCloser, error) { return io.NopCloser(strings.NewReader(c.text)), nil })
