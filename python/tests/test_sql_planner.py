@@ -257,6 +257,35 @@ class TestDrift(PlannerTest):
             self.check("SELECT count(*), sum(a) FROM '?.csv'", self.SPLIT)
 
 
+class TestSpreadsheets(PlannerTest):
+    def run_on(self, name, text, query="FROM {}"):
+        """Returns the rows of a query on a new file, and its warnings."""
+        Path(name).write_bytes(text)
+        with contextlib.redirect_stderr(io.StringIO()) as messages:
+            _, rows = sql_local.run(query.format(repr(name)), 1000)
+        return rows.relation.fetchall(), messages.getvalue()
+
+    def test_mixed_line_ends(self):
+        text = b"n,city\r\n" + b'1,Oslo\n2,"Ro,me"\r\n' * 500
+        self.assertEqual(self.run_on("mixed.csv", text), ([(1, "Oslo"), (2, "Ro,me")] * 500, ""))
+        with self.assertRaisesRegex(QueryError, "mixes CRLF and LF"):
+            self.run_on("surplus.csv", text + b"3,Bern,more\n")
+
+    def test_rows_of_only_separators(self):
+        text = b"n,city\n" + b"1,Oslo\n" * 30000 + b","
+        rows, warnings = self.run_on("empty.csv", text, "SELECT count(*) FROM {} WHERE concat(*COLUMNS(*)) != ''")
+        self.assertEqual(rows, [(30000,)])
+        self.assertIn("WHERE concat(*COLUMNS(*)) != ''", warnings)
+
+    def test_title(self):
+        text = b"Sales,\n,\nn,city\n1,Oslo\n"
+        with self.assertRaisesRegex(QueryError, r"looks like a title.*skip = 2\)$"):
+            self.run_on("title.csv", text, "SELECT city FROM {}")
+        self.assertIn("looks like a title", self.run_on("title.csv", text)[1])
+        self.assertEqual(self.run_on("title.csv", text, "FROM read_csv({}, skip = 2)"), ([(1, "Oslo")], ""))
+        self.assertEqual(self.run_on("index.csv", b",city\na,Oslo\n")[1], "")
+
+
 class TestDatabase(PlannerTest):
     """A worker keeps its database between queries."""
 

@@ -9,6 +9,7 @@ from typing import Any, Callable, NamedTuple
 
 import duckdb
 
+from .._system.output import report_once
 from ..errors import QueryError
 from . import exchange, references, tables, virtual
 from .binder import Binder
@@ -89,8 +90,7 @@ class Statement:
             end = use.end
         self.text = "".join(pieces) + data[end:].decode()
         virtual.reveal(self.binder, self.text, self._views.values())
-        # Unknown if they depend on the data, and the views here have none.
-        self.columns: list[Column] = [] if pivots else self.binder.columns(self.text)
+        self.columns: list[Column] = self._bind(pivots)
         if any(re.search(r"_file\d+\.", column.name) for column in self.columns):
             self._restore_names(spellings)
 
@@ -116,6 +116,20 @@ class Statement:
         return Plan(
             Stage(self.text, self.columns, uses, [], [], 1, 0, "the result"), reason, self.binder.stop_clock(), False
         )
+
+    def _bind(self, pivots: bool) -> list[Column]:
+        """Returns the query's columns, or none if they depend on the data. It reports the doubts about its tables."""
+        sources = [use.source for use in self._views.values()]
+        doubts = [source.doubt for source in sources if isinstance(source, Table) and source.doubt]
+        try:
+            columns = [] if pivots else self.binder.columns(self.text)
+        except duckdb.BinderException as e:
+            if not doubts:
+                raise
+            raise QueryError(f"{str(e).splitlines()[0]}\n{doubts[0]}") from None
+        for doubt in doubts:
+            report_once(doubt, f"warning: {doubt}")
+        return columns
 
     def _named(self, name: str, value: Any, scratch: Callable[[], str]) -> Source:
         if isinstance(value, (str, os.PathLike)):

@@ -71,6 +71,7 @@ class Table:
         self.kept: Sequence[int] = range(len(self.files))  # indexes of files
         self.bytes = sum(file.size for file in self.files)  # of what it has kept
         self.is_narrowed = False
+        self.doubt = ""  # why its columns may not be those that the user means
         self._virtual: list[str] = []
         self.columns = self._detect()
 

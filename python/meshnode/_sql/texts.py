@@ -17,7 +17,8 @@ from typing import Any, NamedTuple
 import duckdb
 
 from .._system.output import report_once
-from . import exchange, objects, places, scans
+from ..errors import QueryError
+from . import exchange, objects, places, scans, spreadsheets
 from .content import PART
 from .exchange import Column, literal, literals, quoted
 from .files import File
@@ -28,6 +29,7 @@ from .tables import Part, Table
 _KEPT = {"nullstr", "decimal_separator", "thousands", "max_line_size", "maximum_object_size", "allow_quoted_nulls"}
 _TYPES = {"types", "dtypes", "column_types", "all_varchar", "hive_partitioning", "hive_types", "filename"}
 _DIALECT = {"delim", "sep", "quote", "escape", "header", "names", "columns", "auto_detect", "sample_size", "format"}
+_HEADER_OPTIONS = {"header", "skip", "names", "columns"}
 _FORMATS = {"dateformat", "timestampformat"}
 _EXPLICIT = {"auto_detect", "delim", "quote", "escape", "header", "columns"}
 
@@ -83,10 +85,56 @@ class TextTable(Table):
             columns = super()._detect()
         except duckdb.Error:  # the message must have the query's own files and options
             self._sampled, self._buffer = {}, {}
-            columns = super()._detect()
+            columns = self._detect_as_written()
+        if self.format == "csv":
+            self._note_title(columns)
+            self._note_empty_rows()
         if self.format == "csv" and _FORMATS.isdisjoint(self.options):
             self._note_guessed_dates([column.name for column in columns if re.match("DATE|TIMESTAMP", column.type)])
         return columns
+
+    def _detect_as_written(self) -> list[Column]:
+        """Detects the schema with the query's own options, and then allows for mixed line ends in CSV.
+
+        DuckDB accepts those only in its lenient mode, which also drops surplus values. So the rows are checked first.
+        """
+        try:
+            return super()._detect()
+        except duckdb.InvalidInputException:
+            is_strict = self.format == "csv" and "strict_mode" not in self.options
+            mixed = next(filter(spreadsheets.mixes_line_ends, self.files[:_SAMPLED_FILES]), None) if is_strict else None
+            if mixed is None:
+                raise
+        self.options = {**self.options, "strict_mode": "false"}
+        sniffed = self._sniff(self.files[0], {})
+        if not spreadsheets.are_regular(self.files, sniffed["delimiter"], len(sniffed["columns"])):
+            raise QueryError(
+                f"{mixed.name} mixes CRLF and LF line ends, and is large or has irregular rows: convert it with "
+                "dos2unix, or use read_csv(..., strict_mode = false), which may drop values"
+            )
+        return super()._detect()
+
+    def _note_title(self, columns: list[Column]) -> None:
+        """Warns if DuckDB has taken a title for the header. A spreadsheet pads a title with separators."""
+        own = [column for column in columns if not self.is_name(column)]
+        if not _HEADER_OPTIONS.isdisjoint(self.options) or not spreadsheets.may_be_title([c.name for c in own]):
+            return
+        with contextlib.suppress(duckdb.Error):  # the query reports it
+            rows = self._binder.rows(f"FROM {self.here(self.files[:1])} LIMIT {spreadsheets.TITLE_ROWS}")
+            index = spreadsheets.header_index(rows)
+            if index is not None:
+                self.doubt = (
+                    f"the first line of {self.files[0].name} looks like a title, and is read as the header: "
+                    f"if the header starts with {rows[index][0]!r}, use read_csv(..., skip = {index + 1})"
+                )
+
+    def _note_empty_rows(self) -> None:
+        """Warns of rows without values, unless they may be above the header, or the query describes the file."""
+        if self.doubt or not self.options.keys().isdisjoint(("skip", "columns")):
+            return
+        if spreadsheets.has_empty_row(self.files[0]):
+            text = f"warning: {self.files[0].name} has rows of only separators, which count as rows of NULL"
+            report_once(text, f"{text}: leave them out with WHERE concat(*COLUMNS(*)) != ''")
 
     def _note_guessed_dates(self, names: list[str]) -> None:
         """Says so if DuckDB has chosen between day and month without a date that decides."""
