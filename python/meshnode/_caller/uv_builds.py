@@ -88,4 +88,5 @@ def install_python(worker: Platform, directory: str, final: str) -> None:
     if worker.system not in systems:
         raise UnavailableError("uv has no build of this Python for the node")
     name = f"cpython-{VERSION}-" + systems[worker.system].format(uv_command.arch(worker))
-    uv_command.run(["python", "install", "--quiet", "--no-bin", "--install-dir", directory, name])
+    # Unlike the flag --no-bin, the variable does not fail uv 0.7, which puts no link into the user's PATH anyway.
+    uv_command.run(["python", "install", "--quiet", "--install-dir", directory, name], UV_PYTHON_INSTALL_BIN="0")
