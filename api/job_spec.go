@@ -90,6 +90,9 @@ type JobSpec struct {
 	// values that look like credentials. Env and Secrets override them. If the job has neither Secrets nor such
 	// values, any node that meets its requirements can decrypt them and run it, even one that joins later.
 	SealedEnv []string `json:"sealed_env,omitempty"`
+	// ShareSealedEnv also encrypts SealedEnv to every member that may submit jobs, so that each of them can retry the
+	// job, and thereby read the variables. It has no effect if the job has Secrets or values that look like credentials.
+	ShareSealedEnv bool `json:"share_sealed_env,omitempty"`
 	// LeftOut names what the submitter has, and does not send. Every member can read it.
 	LeftOut protocol.LeftOut `json:"left_out,omitempty"`
 	// After lists jobs that must succeed before this one starts. If one of them fails, is cancelled or

@@ -39,6 +39,7 @@ const (
 	FeaturePeople    // it lets a node act for its owner's other nodes
 
 	FeatureSmallJobs // CommitSmallCall and Ack.Root
+	FeatureSharedEnv // Secrets.Shared
 )
 
 // features gives each feature its level. A node of levelLabeled states no level, so each of its features has a
@@ -78,6 +79,7 @@ var features = [...]struct {
 	FeaturePeople:    {level: 2},
 
 	FeatureSmallJobs: {level: LevelSmallJobs},
+	FeatureSharedEnv: {level: 3},
 }
 
 // Label returns the label that a job requires in order to run only on nodes with the feature. It is empty if

@@ -17,6 +17,9 @@ import (
 	"github.com/meshnode/meshnode/storage"
 )
 
+// maxSubmitters bounds the members with which a job shares its variables. Those of its own region come first.
+const maxSubmitters = 2 * protocol.MaxRecipients
+
 // lookUpSecrets returns the secrets that the spec names, and its sealed variables. It fails with api.ErrInput.
 func (b *builder) lookUpSecrets() (c secret.Contents, err error) {
 	spec := b.spec
@@ -39,20 +42,20 @@ func (b *builder) lookUpSecrets() (c secret.Contents, err error) {
 		return c, fmt.Errorf("%w: %w", api.ErrInput, err)
 	}
 	c.Env = spec.SealedEnv
+	c.Shared = spec.ShareSealedEnv
 	c.Secrets, err = b.Secrets.Lookup(spec.Secrets)
 	return c, err
 }
 
 // inheritSecrets returns the current values of the secrets that an earlier job used, and the variables
 // that were sealed with them. It fails with api.ErrInput if another node submitted that job, whose
-// programs would then get this node's secrets.
+// programs would then get this node's secrets. The exception is a job that shares its variables with this node.
 func (s *Service) inheritSecrets(ctx context.Context, earlier *protocol.Manifest) (c secret.Contents, err error) {
 	switch {
 	case earlier.Secrets == nil:
 		return c, nil
 	case earlier.Submitter != s.Cluster.ID() && len(earlier.Secrets.Stored()) == 0:
-		return c, fmt.Errorf("%w: the job has sealed variables of node %s; retry it there, or submit the script again with your own",
-			api.ErrInput, earlier.Submitter)
+		return s.sharedVariables(ctx, earlier)
 	case earlier.Submitter != s.Cluster.ID():
 		return c, fmt.Errorf("%w: the job uses secrets of node %s, so only that node can retry it", api.ErrInput, earlier.Submitter)
 	case earlier.Secrets.Env:
@@ -66,6 +69,40 @@ func (s *Service) inheritSecrets(ctx context.Context, earlier *protocol.Manifest
 	}
 	c.Secrets, err = s.Secrets.Lookup(earlier.Secrets.Stored())
 	return c, err
+}
+
+// sharedVariables returns the sealed variables of another node's job. It fails with api.ErrInput unless they are shared
+// with this node.
+func (s *Service) sharedVariables(ctx context.Context, earlier *protocol.Manifest) (secret.Contents, error) {
+	refusal := fmt.Errorf("%w: the job has sealed variables of node %s; retry it there, or submit the script again with your own",
+		api.ErrInput, earlier.Submitter)
+	if !earlier.Secrets.Shared {
+		return secret.Contents{}, refusal
+	}
+	sealed, err := s.Store.Get(ctx, earlier.Secrets.Envelope)
+	if err != nil {
+		return secret.Contents{}, fmt.Errorf("reading the job's sealed variables: %w", err)
+	}
+	c, err := secret.Open(earlier, sealed, s.Cluster.Key())
+	if err != nil { // this node has joined since
+		return secret.Contents{}, refusal
+	}
+	return c, nil
+}
+
+// withSubmitters returns the recipients of a job, followed by the other members that may submit jobs, online or not.
+func (s *Service) withSubmitters(ctx context.Context, recipients []peer.ID) []peer.ID {
+	members := s.Cluster.Peers()
+	if len(s.Cluster.RegionContacts()) > 0 {
+		members, _ = s.Cluster.AllPeers(ctx) // the members of a silent region cannot retry the job
+	}
+	readers := slices.Clone(recipients)
+	for _, member := range members[:min(len(members), maxSubmitters)] {
+		if s.Cluster.MaySubmit(member.ID) == nil && !slices.Contains(recipients, member.ID) {
+			readers = append(readers, member.ID)
+		}
+	}
+	return readers
 }
 
 // seal encrypts secrets to the nodes that may run the job, and adds the envelope to its manifest. The
@@ -88,7 +125,11 @@ func (s *Service) seal(ctx context.Context, hold *storage.Hold, m *protocol.Mani
 		recipients = []peer.ID{m.Submitter}
 	}
 
-	sealed, err := secret.Seal(m, secrets, recipients)
+	readers := recipients
+	if secrets.IsShared() {
+		readers = s.withSubmitters(ctx, recipients)
+	}
+	sealed, err := secret.Seal(m, secrets, readers)
 	if err != nil {
 		return err
 	}

@@ -32,6 +32,8 @@ type envelope struct {
 type Contents struct {
 	Secrets []protocol.Secret
 	Env     []string // NAME=VALUE
+	// Shared asks for protocol.Secrets.Shared. It is not part of the envelope.
+	Shared bool
 }
 
 // IsEmpty reports whether there is nothing to seal.
@@ -41,6 +43,9 @@ func (c Contents) IsEmpty() bool { return len(c.Secrets)+len(c.Env) == 0 }
 func (c Contents) MayFollow() bool {
 	return len(c.Secrets) == 0 && !slices.ContainsFunc(c.Env, MayHoldCredential)
 }
+
+// IsShared reports whether other submitters may open the envelope. That never holds for a credential.
+func (c Contents) IsShared() bool { return c.Shared && c.MayFollow() }
 
 // Redacted returns the values that logs must not show.
 func (c Contents) Redacted() []string {
@@ -53,7 +58,7 @@ func (c Contents) Redacted() []string {
 
 // Describe returns what a manifest says about the contents, without their envelope and recipients.
 func (c Contents) Describe() *protocol.Secrets {
-	s := &protocol.Secrets{Env: len(c.Env) > 0}
+	s := &protocol.Secrets{Env: len(c.Env) > 0, Shared: c.IsShared()}
 	for _, one := range c.Secrets {
 		s.Names = append(s.Names, one.Name)
 	}
@@ -100,5 +105,5 @@ func openWith(m *protocol.Manifest, sealed []byte, identity age.Identity) (Conte
 	if err := cmp.Or(protocol.CheckSecrets(e.Secrets), protocol.CheckSealedEnv(e.Env)); err != nil {
 		return Contents{}, err
 	}
-	return Contents{e.Secrets, e.Env}, nil
+	return Contents{Secrets: e.Secrets, Env: e.Env, Shared: m.Secrets.Shared}, nil
 }
