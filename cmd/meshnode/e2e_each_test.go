@@ -33,6 +33,8 @@ func TestEach(t *testing.T) {
 
 	eachBasics(t, a)
 	eachSendsFiles(t, a)
+	eachNamesUnsentFiles(t, a)
+	namedVariablesTravel(t, a, b)
 	eachKeepsFiles(t, a)
 	eachSendsOnlyChanges(t, a, b)
 	eachRetriesWithOriginalFiles(t, a)

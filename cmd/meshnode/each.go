@@ -123,7 +123,7 @@ var unsupportedOptions = []struct{ options, instead string }{
 	{"interactive p", "review the commands with --dry-run"},
 	{"H", "use --halt"},
 	{"retry-failed", "repeat the command line with --resume-failed"},
-	{"record-env env_", "name each variable with --env NAME"},
+	{"record-env env_", "--env _ sends your variables without a record"},
 	{"joblog-append", "use --joblog +FILE"},
 	{"profile J gnu tollef citation bibtex tmpdir compress compress-program " +
 		"decompress-program ctrlc sh minversion unsafe max-line-length-allowed show-limits", ""},

@@ -127,7 +127,8 @@ func (o *eachFlags) runFlags(f *pflag.FlagSet) {
 	f.BoolVar(&o.Speculate, "speculate", false, "start a backup run of a command that is much slower than the others")
 	f.IntVar(&o.Verify, "verify", 0, "accept a command's output and files only if this many nodes agree on them")
 	f.Var(flagvalue.Percent(&o.SpotCheck), "spot-check", "rerun a random share of the commands, such as 5%, on other nodes")
-	f.StringArrayVar(&o.Env, "env", nil, "pass `NAME=VALUE`, or your variables or exported bash functions NAME,NAME; may be repeated")
+	f.StringArrayVar(&o.Env, "env", nil,
+		"pass `NAME=VALUE`, or your variables or exported bash functions NAME,NAME, or _ for all variables; may be repeated")
 	secretFlag(f, &o.Secrets)
 	f.StringVar(&o.Shell, "shell", os.Getenv("PARALLEL_SHELL"), "shell that runs the commands, such as bash (default: $PARALLEL_SHELL, or sh)")
 	resourceFlags(f, &o.Require)

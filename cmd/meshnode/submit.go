@@ -96,7 +96,7 @@ func (o *submitFlags) register(cmd *cobra.Command) {
 	f.StringVarP(&o.Jobs, "jobs", "j", "", "run at most `N` tasks of the array at once")
 	f.StringArrayVar(&o.After, "after", nil, "start after this `JOB` has succeeded, with the files that it returned; may be repeated")
 	startFlags(f, &o.Options)
-	f.StringArrayVar(&o.Env, "env", nil, "pass `NAME=VALUE`, or your variables NAME,NAME; may be repeated")
+	f.StringArrayVar(&o.Env, "env", nil, "pass `NAME=VALUE`, or your variables NAME,NAME, or _ for all; may be repeated")
 	o.image.register(f)
 	pythonenv.Flag(f, &o.PythonEnv)
 	f.StringArrayVar(&o.ExtraEnvs, "extra-env", nil, extraEnvUsage)

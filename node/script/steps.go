@@ -14,6 +14,7 @@ import (
 	"github.com/meshnode/meshnode/internal/frontend/envplan"
 	"github.com/meshnode/meshnode/internal/frontend/launcher"
 	"github.com/meshnode/meshnode/internal/frontend/pipeline"
+	"github.com/meshnode/meshnode/internal/frontend/script"
 	"github.com/meshnode/meshnode/internal/frontend/upload"
 	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/protocol"
@@ -29,6 +30,10 @@ func newSteps(n *node.Node, notify func(pipeline.Notice)) *pipeline.Steps {
 
 // submitter implements pipeline.Node.
 type submitter struct{ *node.Node }
+
+func (s submitter) CheckRunnable(ctx context.Context, spec api.JobSpec) error {
+	return pipeline.CheckRunnable(ctx, s.Node, spec, script.Stage)
+}
 
 func (s submitter) AllPeers(ctx context.Context) ([]api.Peer, []string, error) {
 	peers, silent := s.Node.AllPeers(ctx)

@@ -90,6 +90,15 @@ func (f Functions) Environ(code ...string) []string {
 	return env
 }
 
+// Code returns the definitions of the functions, each followed by a newline.
+func (f Functions) Code() string {
+	var code strings.Builder
+	for _, name := range slices.Sorted(maps.Keys(f)) {
+		code.WriteString(name + f[name] + "\n")
+	}
+	return code.String()
+}
+
 // Quote quotes a word for a POSIX shell if necessary, as GNU parallel does.
 func Quote(word string) string {
 	if word == "" {

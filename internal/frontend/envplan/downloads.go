@@ -1,6 +1,7 @@
 package envplan
 
 import (
+	"context"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -21,27 +22,47 @@ const (
 	NoNetwork
 )
 
-// checkDownloads names the flag without which a build of the project cannot get its dependencies.
-func (p *planner) checkDownloads() {
+// checkDownloads names the flags without which a build of the project cannot get its dependencies.
+func (p *planner) checkDownloads(ctx context.Context) {
 	r := p.request
 	if !r.Project || r.Network == nil {
 		return
 	}
-	for _, tool := range project.BuildTools {
-		cache := tool.LocalCache(p.getenv)
-		if !p.mayRun(tool) || !tool.Downloads(r.Dir) || p.sendsPath(cache) {
+	for _, known := range locators {
+		tool := known.tool
+		if !p.mayRun(tool) || !tool.Downloads(r.Dir) || r.Network() == MayHaveNetwork {
 			continue
 		}
-		flag, first := "--file "+p.fromHome(cache), "if it has not been built here, run "+tool.Fetch+"; then "
-		switch r.Network() {
-		case MayHaveNetwork:
+		flags := p.flagsFor(known.locate(p, ctx))
+		if len(flags) == 0 {
 			continue
-		case NetworkOnRequest:
-			flag, first = "--network", ""
 		}
-		p.Flags = append(p.Flags, flag)
-		p.problemf("%s cannot download the dependencies of %s, because the job has no network; %sadd %s", tool.Name, tool.List, first, flag)
+		first := "if it has not been built here, run " + tool.Fetch + "; then "
+		if r.Network() == NetworkOnRequest {
+			flags = []string{"--network"}
+			first = ""
+		}
+		p.Flags = append(p.Flags, flags...)
+		p.problemf("%s cannot download the dependencies of %s, because the job has no network; %sadd %s",
+			tool.Name, tool.List, first, strings.Join(flags, " "))
 	}
+}
+
+// flagsFor returns the flags for the part of some dependencies that the job lacks.
+func (p *planner) flagsFor(d dependencies) (flags []string) {
+	for _, local := range d.paths {
+		if !p.sendsPath(local) {
+			flags = append(flags, "--file "+p.fromHome(local))
+		}
+	}
+	for _, pair := range d.variables {
+		name, value, _ := strings.Cut(pair, "=")
+		isSet := func(given string) bool { return strings.HasPrefix(given, name+"=") && strings.Contains(given, value) }
+		if !slices.ContainsFunc(p.request.Variables, isSet) {
+			flags = append(flags, "--env "+name+"="+shellword.Quote(value))
+		}
+	}
+	return flags
 }
 
 func (p *planner) mayRun(tool project.BuildTool) bool {

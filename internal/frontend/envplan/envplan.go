@@ -31,6 +31,7 @@ type Request struct {
 	InImage   bool     // the job's image has its programs, so no environment is chosen for it
 	Dir       string   // the working directory
 	Environ   []string // the submitter's variables
+	Variables []string // those that the job gets
 
 	Require protocol.Require // what the job needs of its workers
 	Network func() Network   // asks the mesh; may be nil
@@ -123,7 +124,7 @@ func Make(ctx context.Context, r Request) Plan {
 	p.checkInherited()
 	p.checkModules()
 	p.checkPrograms(wants)
-	p.checkDownloads()
+	p.checkDownloads(ctx)
 	if s.lossyShell != "" && p.Source != "" {
 		p.problemf("the script makes %s read the node's profile, which can take the environment out of PATH; "+
 			"start it with the line #!/bin/bash", s.lossyShell)

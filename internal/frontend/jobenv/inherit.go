@@ -39,6 +39,8 @@ type Export struct {
 	InImage bool
 	// ProjectAll selects all variables but the credentials, and seals them. It yields to None and to Items.
 	ProjectAll bool
+	// Plain is like ProjectAll, but selects only the variables that the script names. It yields to ProjectAll.
+	Plain bool
 }
 
 // Report describes what Inherit has done. It contains no values.
@@ -64,7 +66,7 @@ type heir struct {
 
 // Inherit adds variables of environ to a job, except for those that it has already. Every member can
 // read Env, so a variable goes there only if the script or an item names it, and it does not look like
-// a credential. The others go to SealedEnv.
+// a credential. The others go to SealedEnv, as do all of Export.Plain and Export.ProjectAll.
 func Inherit(spec *api.JobSpec, script string, export Export, environ []string) Report {
 	h := &heir{spec: spec, local: map[string]string{}, taken: map[string]bool{}}
 	for _, pair := range environ {
@@ -84,7 +86,7 @@ func Inherit(spec *api.JobSpec, script string, export Export, environ []string) 
 	for _, item := range slices.Backward(export.Items) { // the last one wins
 		h.addItem(item, export.Scope)
 	}
-	h.addNamed(script, export)
+	named := h.addNamed(script, export)
 	if len(h.public) > 0 {
 		h.notef("sending these variables, which every member can read: %s", strings.Join(h.public, ", "))
 	}
@@ -92,14 +94,17 @@ func Inherit(spec *api.JobSpec, script string, export Export, environ []string) 
 		h.Sealed = append(h.Sealed, "sending these variables sealed, and showing *** for their values in the output, "+
 			"because they look like credentials: "+strings.Join(h.sealed, ", "))
 	}
-	if export.ProjectAll && export.Scope != None {
-		h.addProject()
-	} else {
+	switch {
+	case export.Scope == None:
+		return h.Report
+	case export.ProjectAll:
+		h.addOrdinary(slices.Sorted(maps.Keys(h.local)), "the job's workers")
+	case export.Plain:
+		h.addOrdinary(named, "workers and submitters")
+	default:
 		h.addRest(export.Scope)
 	}
-	if export.Scope != None {
-		h.noteLeftOut()
-	}
+	h.noteLeftOut()
 	return h.Report
 }
 
@@ -148,19 +153,22 @@ func (h *heir) addItem(item string, scope Scope) {
 // lookUp matches the ways in which Python, R, Julia, Perl and printenv read a variable.
 var lookUp = regexp.MustCompile(`\b(?:environ(?:\.get)?|getenv|ENV|printenv)[ ({\["']+(\w+)`)
 
-func (h *heir) addNamed(script string, export Export) {
+// addNamed applies the rules for the variables that a script names, and returns their names.
+func (h *heir) addNamed(script string, export Export) []string {
 	code, scope := shelltext.Parse(script), export.Scope
 	names, neverSet := code.Reads(), code.Inherited()
 	for _, m := range lookUp.FindAllStringSubmatch(script, -1) {
 		names = append(names, m[1])
 	}
 	slices.Sort(names)
-	for _, name := range slices.Compact(names) {
+	names = slices.Compact(names)
+	isFiltered := scope != None && (export.ProjectAll || export.Plain)
+	for _, name := range names {
 		value, isSet := h.local[name]
 		needed := slices.Contains(neverSet, name)
 		switch {
 		case !isSet || h.taken[name] || provided.MatchString(name):
-		case scope != None && export.ProjectAll && suitsProject(name, value): // addProject decides
+		case isFiltered && suitsProject(name, value): // addOrdinary decides
 			if mayHoldCredential(name, value) {
 				h.problemf("the script uses $%[1]s, which looks like a credential and is not sent; "+
 					"run meshnode secret set %[1]s and add --secret %[1]s, or add --env %[1]s if every member may read it", name)
@@ -177,12 +185,10 @@ func (h *heir) addNamed(script string, export Export) {
 			h.notef("the script uses $%[1]s, which its --export leaves out; if your login profile sets it, add --env %[1]s", name)
 		}
 	}
+	return names
 }
 
 func (h *heir) addRest(scope Scope) {
-	if scope == None {
-		return
-	}
 	before := len(h.sealed)
 	for _, name := range slices.Sorted(maps.Keys(h.local)) {
 		switch value := h.local[name]; {

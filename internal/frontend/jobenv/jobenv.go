@@ -7,6 +7,7 @@ package jobenv
 import (
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/meshnode/meshnode/internal/base/quantity"
@@ -18,17 +19,26 @@ var variableName = regexp.MustCompile(`^[A-Za-z_][A-Za-z0-9_]*$`)
 // givenName also matches names such as discovery.type, with which images are configured.
 var givenName = regexp.MustCompile(`^[A-Za-z_][\w.-]*$`)
 
-// Split replaces each value of --env that is a list of names, such as A,B, with those names.
-func Split(given []string) []string {
-	var values []string
+// everything is the name with which --env asks for all variables, as in GNU parallel.
+const everything = "_"
+
+// Split replaces each value of --env that is a list of names, such as A,B, with those names. It reports whether _ is
+// among them, and leaves that name out.
+func Split(given []string) (values []string, all bool) {
 	for _, text := range given {
 		if strings.Contains(text, "=") {
 			values = append(values, text)
-		} else {
-			values = append(values, strings.Split(text, ",")...)
+			continue
+		}
+		for name := range strings.SplitSeq(text, ",") {
+			if name == everything {
+				all = true
+			} else {
+				values = append(values, name)
+			}
 		}
 	}
-	return values
+	return values, all
 }
 
 // Parse converts the values of --env to NAME=VALUE pairs. It calls lookup for a name without
@@ -60,4 +70,14 @@ func Parse(given []string, lookup func(string) (string, bool)) ([]string, error)
 			len(env), quantity.FormatBytes(int64(size)), protocol.MaxEnv, quantity.FormatBytes(protocol.MaxEnvBytes))
 	}
 	return env, nil
+}
+
+// Names returns the sorted names of NAME=VALUE pairs.
+func Names(pairs []string) (names []string) {
+	for _, pair := range pairs {
+		name, _, _ := strings.Cut(pair, "=")
+		names = append(names, name)
+	}
+	slices.Sort(names)
+	return names
 }

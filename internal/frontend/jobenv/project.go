@@ -31,16 +31,18 @@ func suitsProject(name, value string) bool {
 
 func mayHoldCredential(name, value string) bool { return secret.MayHoldCredential(name + "=" + value) }
 
-// addProject seals the variables of Export.ProjectAll.
-func (h *heir) addProject() {
+// addOrdinary seals those of some variables that are set, suit a project, and are no credentials.
+func (h *heir) addOrdinary(names []string, readers string) {
 	before := len(h.sealed)
-	for _, name := range slices.Sorted(maps.Keys(h.local)) {
-		if value := h.local[name]; !h.taken[name] && suitsProject(name, value) && !mayHoldCredential(name, value) {
+	for _, name := range names {
+		value, isSet := h.local[name]
+		isOrdinary := suitsProject(name, value) && !mayHoldCredential(name, value)
+		if isSet && isOrdinary && !h.taken[name] {
 			h.add(name, value, false)
 		}
 	}
 	if added := h.sealed[before:]; len(added) > 0 {
-		h.Sealed = append(h.Sealed, "sending your variables sealed, so that only the job's workers can read them: "+ListNames(added))
+		h.Sealed = append(h.Sealed, "sending your variables sealed, so that only "+readers+" can read them: "+ListNames(added))
 	}
 }
 

@@ -26,6 +26,8 @@ type Checked struct {
 	options Options
 	job     script.Options // what follows from them without the script and the mesh
 	atOnce  int            // if positive, replaces the limit of an array
+
+	allVariables bool // --env _
 }
 
 // Check refuses options that conflict, and then bad values. It reads no file and needs no node.
@@ -121,7 +123,9 @@ func (o *Options) parse() (c Checked, err error) {
 			return Checked{}, fmt.Errorf("--array: %w", err)
 		}
 	}
-	env, err := jobenv.Parse(jobenv.Split(o.Env), os.LookupEnv)
+	variables, all := jobenv.Split(o.Env)
+	c.allVariables = all
+	env, err := jobenv.Parse(variables, os.LookupEnv)
 	if err != nil {
 		return Checked{}, err
 	}

@@ -57,6 +57,8 @@ type Assessor interface {
 type Node interface {
 	Assessor
 	AllPeers(ctx context.Context) (peers []api.Peer, silent []string, err error)
+	// CheckRunnable is the function of that name, for a script.
+	CheckRunnable(ctx context.Context, spec api.JobSpec) error
 	// CheckServices fails if the node's release has no services.
 	CheckServices(ctx context.Context) error
 	JobStatus(ctx context.Context, job protocol.CID) (api.JobStatus, error)

@@ -47,6 +47,13 @@ func (*fakeMesh) Candidates(context.Context, api.CandidateQuery) (api.Candidates
 	return api.Candidates{Members: []api.PeerCandidate{{Peer: api.Peer{Name: "a"}, Obstacle: protocol.ObstacleUnknown}}}, nil
 }
 
+func (*fakeMesh) CheckRunnable(_ context.Context, spec api.JobSpec) error {
+	if spec.Require.MilliGPUs > 0 {
+		return api.ErrNoCapableNode
+	}
+	return nil
+}
+
 func (*fakeMesh) CheckServices(context.Context) error { return nil }
 
 func (*fakeMesh) JobStatus(_ context.Context, job protocol.CID) (api.JobStatus, error) {
@@ -154,6 +161,7 @@ func (m *fakeMesh) run(ctx context.Context, o Options) error {
 
 func TestOrderOfSteps(t *testing.T) {
 	words := []string{"job.sh"}
+	withGPU := api.JobSpec{Require: protocol.Require{MilliGPUs: protocol.WholeGPU}}
 	onB := api.JobSpec{Require: protocol.Require{Nodes: []string{"a", "b"}}}
 	for _, c := range []struct {
 		options         Options
@@ -168,6 +176,7 @@ func TestOrderOfSteps(t *testing.T) {
 		{Options{Words: words, Files: []string{"absent"}}, "", "", "--file absent"},
 		{Options{Words: words, Files: []string{"uv.lock"}, PythonEnv: "."}, "", "environment files submit -environment", ""},
 		{Options{Words: words, Files: []string{"absent"}, PythonEnv: "."}, "", "environment -environment", "--file absent"},
+		{Options{Words: words, ProjectAll: true, Spec: withGPU}, "", "", "no live node"},
 		{Options{Words: []string{"absent"}}, "", "", "no such script"},
 		{Options{}, "", "", "must not be empty"},
 	} {

@@ -19,6 +19,7 @@ import (
 //   - its script, the modules beside it that a .py script imports, the arguments that are relative names of
 //     files, and the paths, patterns and URLs of --file; see script.NewPlan;
 //   - the environments of --python-env and --extra-env, the image of --image, and the variables of --env;
+//   - the caller's variables that the script names, or with --env _ all of them; see variables.go;
 //   - with --stdin, standard input.
 //
 // A job with --project also sends:
@@ -26,13 +27,12 @@ import (
 //   - the working directory, without what Git ignores, .git, .env and its variants, virtual and conda
 //     environments, and .meshnode-backup, unless they are named as above; see package project;
 //   - one environment, if neither --python-env nor --image is given: the one that the script activates, else the
-//     active one, else the project's own; see package envplan;
-//   - the caller's variables that the script names, sealed if they look like credentials; see variables.go.
+//     active one, else the project's own; see package envplan.
 //
 // With --project=all, it sends what Git ignores, .git and all variables too, except for credentials. Neither mode
 // sends what .meshnodeignore lists.
 //
-// A Slurm script gets the variables it names. Without --file and --project, it sends the entries of the working
+// Without --file and --project, a Slurm script sends the entries of the working
 // directory that are not hidden; see package slurm.
 //
 // Plan lists the project, and all checks and the upload use that one listing. But building an environment may create
@@ -111,7 +111,8 @@ func (p *Steps) planEnvironments(ctx context.Context, d *Description, listing *p
 	planned, err := PlanEnvironments(ctx, envplan.Request{
 		Source: d.options.PythonEnv, Extra: d.options.ExtraEnvs, Words: job.Words, IsCommand: job.IsCommand, Files: job.Files,
 		Project: job.Project, Slurm: job.Slurm, SamePaths: job.SamePaths(), InImage: job.InImage, Require: job.Spec.Require,
-		Listing: listing, Network: sync.OnceValue(func() envplan.Network { return networkFor(ctx, p.Node, job.Spec.Require) }),
+		Variables: slices.Concat(job.Spec.Env, job.Spec.SealedEnv),
+		Listing:   listing, Network: sync.OnceValue(func() envplan.Network { return networkFor(ctx, p.Node, job.Spec.Require) }),
 	}, p.Notify)
 	if err != nil {
 		return envplan.Plan{}, err

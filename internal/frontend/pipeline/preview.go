@@ -4,11 +4,11 @@ import (
 	"context"
 	"io"
 	"slices"
-	"strings"
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/core/data/bundlefile"
 	"github.com/meshnode/meshnode/internal/core/task/shellcmd"
+	"github.com/meshnode/meshnode/internal/frontend/jobenv"
 	"github.com/meshnode/meshnode/internal/frontend/script"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -22,16 +22,8 @@ type Preview struct {
 
 // NewPreview returns the preview of a job with the given files.
 func NewPreview(spec *api.JobSpec, files []shellcmd.File, left protocol.LeftOut) Preview {
-	return Preview{Files: files, Public: namesOf(spec.Env), Sealed: namesOf(slices.Concat(spec.SealedEnv, spec.Secrets)), LeftOut: left}
-}
-
-func namesOf(pairs []string) (names []string) {
-	for _, pair := range pairs {
-		name, _, _ := strings.Cut(pair, "=")
-		names = append(names, name)
-	}
-	slices.Sort(names)
-	return names
+	sealed := slices.Concat(spec.SealedEnv, spec.Secrets)
+	return Preview{Files: files, Public: jobenv.Names(spec.Env), Sealed: jobenv.Names(sealed), LeftOut: left}
 }
 
 // Preview replaces Upload in a dry run. It checks the files and variables, and has the same notices. It stores

@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/frontend/envplan"
 	"github.com/meshnode/meshnode/internal/frontend/native"
 	"github.com/meshnode/meshnode/protocol"
@@ -81,4 +82,31 @@ func networkFor(ctx context.Context, node Assessor, need protocol.Require) envpl
 		return envplan.NetworkOnRequest // it also keeps the job from the other sandboxes
 	}
 	return envplan.NoNetwork
+}
+
+// Planner is an Assessor that can also try a job without submitting it.
+type Planner interface {
+	Assessor
+	Plan(ctx context.Context, spec api.JobSpec, report api.Progress) (api.Plan, error)
+}
+
+// CheckRunnable fails with api.ErrNoCapableNode if no members meet the requirements of a job of commands. It needs none
+// of the job's files, so a caller can ask before it stores them. It leaves any doubt to the submission.
+func CheckRunnable(ctx context.Context, node Planner, job api.JobSpec, stage string) error {
+	query := api.CandidateQuery{Require: job.Require, Ranks: job.Ranks, OwnRegion: true}
+	answer, _ := node.Candidates(ctx, query) // the submission reports a failure
+	isUnable := func(m api.PeerCandidate) bool { return m.Obstacle == protocol.ObstacleUnable }
+	others := slices.DeleteFunc(answer.Members, isUnable)
+	if len(others) >= max(1, job.Ranks.Nodes) {
+		return nil
+	}
+
+	// The node's own check also asks other regions, and waits for members that have just started.
+	probe := api.JobSpec{Require: job.Require, Ranks: job.Ranks}
+	probe.Policy = protocol.Policy{Script: job.Policy.Script, WaitForNode: job.Policy.WaitForNode}
+	probe.Stages = []api.StageSpec{{Name: stage, Tasks: 1, Steps: []api.ProgramSpec{{Kind: protocol.Exec, Command: "true", Errands: true}}}}
+	if plan, err := node.Plan(ctx, probe, nil); err == nil && plan.Unable != "" {
+		return protocol.WithLacks(cause.WithDetail(api.ErrNoCapableNode, plan.Unable), plan.Lacks...)
+	}
+	return nil
 }

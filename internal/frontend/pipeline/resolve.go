@@ -30,6 +30,8 @@ type Description struct {
 	notes     []string // for the Summary
 	variables jobenv.Report
 
+	allVariables bool // see Checked
+
 	options   Options
 	temporary cleanups
 }
@@ -53,6 +55,7 @@ func (d *Description) inEffect() optionSet {
 // Resolve completes the options from the script and the mesh. The caller must close the result.
 func (p *Steps) Resolve(ctx context.Context, c Checked) (*Description, error) {
 	d := &Description{Job: c.job, Begin: c.options.Begin, DryRun: c.options.DryRun, AllowLarge: c.options.AllowLarge, options: c.options}
+	d.allVariables = c.allVariables
 	if err := p.complete(ctx, d, c.atOnce); err != nil {
 		d.Close()
 		return nil, err

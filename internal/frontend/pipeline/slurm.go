@@ -38,8 +38,16 @@ func (p *Steps) applySlurm(ctx context.Context, d *Description) ([]slurm.Depende
 	}
 	d.temporary.add(t.Close)
 
-	if t.IsSlurm || d.Job.Project {
+	t.Export.ProjectAll = d.allVariables
+	switch {
+	case t.IsSlurm || d.Job.Project:
 		d.variables = passVariables(&d.Job, t)
+	case d.options.Shell && !d.allVariables: // its code is not the user's
+	default:
+		plain := Plain{Code: t.Script, All: d.allVariables, InImage: d.Job.InImage}
+		d.variables = PassPlainVariables(ctx, p.Node, &d.Job.Spec, plain)
+		t.Notes = slices.Concat(t.Notes, d.variables.Sealed, d.variables.Notes)
+		report(p.Notify, d.variables.Problems)
 	}
 	d.Begin = cmp.Or(d.options.Begin, t.Begin)
 	if t.TestOnly {

@@ -39,6 +39,9 @@ func (p *Steps) Upload(ctx context.Context, plan Plan) (*Upload, error) {
 // because an environment may restrict the platforms for which it is needed.
 func (p *Steps) store(ctx context.Context, plan Plan, u *Upload) error {
 	d := plan.description
+	if err := p.Node.CheckRunnable(ctx, d.Job.Needs()); err != nil {
+		return err
+	}
 	env, err := p.Environments.Prepare(ctx, plan.Environments)
 	if err != nil {
 		return err

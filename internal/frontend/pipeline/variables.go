@@ -1,13 +1,17 @@
 package pipeline
 
 import (
+	"context"
 	"fmt"
 	"os"
 	"slices"
+	"strings"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/compat/slurm"
 	"github.com/meshnode/meshnode/internal/frontend/jobenv"
 	"github.com/meshnode/meshnode/internal/frontend/script"
+	"github.com/meshnode/meshnode/protocol"
 )
 
 // passVariables gives a job the variables that its script inherits from this process, and adds their notes and
@@ -16,7 +20,9 @@ import (
 // Slurm's default is to pass all of them. Here, the default is those that the script names, because the
 // others may hold credentials under any name. The node refuses the job if no worker could decrypt the sealed ones.
 func passVariables(job *script.Options, t *slurm.Translation) jobenv.Report {
-	t.Export.ProjectAll = job.ProjectAll
+	if job.ProjectAll {
+		t.Export.ProjectAll = true
+	}
 	t.Export.InImage = job.InImage
 	report := jobenv.Inherit(&job.Spec, t.Script, t.Export, os.Environ())
 	if advisesExport(job, report) {
@@ -33,4 +39,72 @@ const exportAll = "--export=ALL"
 // advisesExport reports whether a note names exportAll. A project lists its variables with all that it leaves out.
 func advisesExport(job *script.Options, report jobenv.Report) bool {
 	return len(report.Withheld) > 0 && !job.Project
+}
+
+// Plain describes the variables of a job that is neither a Slurm script nor a project of submit.
+type Plain struct {
+	Code    string // its script, or its commands and their functions
+	All     bool   // the user has asked for all variables
+	InImage bool
+}
+
+// PassPlainVariables seals the variables of this process that a job's code names, or all of them, except for credentials.
+//
+// The user has not asked for the named variables, so they must not keep another member from retrying the job. They are
+// therefore shared with all submitters. While a member's release could not use them, they are reported and not sent.
+// The node is nil if nothing is stored that a member could retry.
+func PassPlainVariables(ctx context.Context, node Assessor, spec *api.JobSpec, job Plain) jobenv.Report {
+	sealed := *spec
+	export := jobenv.Export{Plain: true, ProjectAll: job.All, InImage: job.InImage}
+	report := jobenv.Inherit(&sealed, job.Code, export, os.Environ())
+	if job.All {
+		spec.SealedEnv = sealed.SealedEnv
+		report.Notes = append(report.Notes, credentialNotes(report.LeftOut)...)
+		return report
+	}
+
+	added := jobenv.Names(sealed.SealedEnv[len(spec.SealedEnv):])
+	if len(added) == 0 {
+		return report
+	}
+	onlyThisNodeRetries := len(spec.Secrets)+len(spec.SealedEnv) > 0
+	if node != nil && !onlyThisNodeRetries {
+		if name, found := memberWithout(ctx, node, protocol.FeatureSharedEnv); found {
+			flag := "--env " + strings.Join(added, ",")
+			report.Sealed = nil
+			report.Flags = append(report.Flags, flag)
+			report.Problems = append(report.Problems, fmt.Sprintf("the script uses $%s, which is not sent, because node %s runs an "+
+				"earlier release and could then not retry the job; add %s if every member may read it",
+				strings.Join(added, ", $"), name, flag))
+			return report
+		}
+		spec.ShareSealedEnv = true
+	}
+	spec.SealedEnv = sealed.SealedEnv
+	return report
+}
+
+// credentialNotes names the credentials among the variables that a job leaves out.
+func credentialNotes(left protocol.LeftOut) (notes []string) {
+	for _, group := range left {
+		if group.Kind == protocol.OmitCredentialVariables {
+			notes = append(notes, "not sending the variables that look like credentials ("+jobenv.ListNames(group.Names)+
+				"); pass one with --secret NAME")
+		}
+	}
+	return notes
+}
+
+// memberWithout returns the name of a member of this region whose release is known to lack a feature. It ignores those
+// that have left or have been away for long.
+func memberWithout(ctx context.Context, node Assessor, f protocol.Feature) (name string, found bool) {
+	answer, _ := node.Candidates(ctx, api.CandidateQuery{OwnRegion: true}) // the submission reports a failure
+	for _, m := range answer.Members {
+		isGone := m.Peer.State == api.Left || m.Peer.State == api.Away
+		isKnown := len(m.Peer.Capabilities) > 0
+		if isKnown && !isGone && !protocol.ByLabels(m.Peer.Capabilities).Has(f) {
+			return m.Peer.Name, true
+		}
+	}
+	return "", false
 }

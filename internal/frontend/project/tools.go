@@ -11,32 +11,32 @@ import (
 type BuildTool struct {
 	Name     string
 	Programs []string
-	Manifest string // describes a project
-	Cache    string // from the home
-	Variable string // if set, its value replaces the part Movable of Cache
-	Movable  string
-	Fetch    string // a command that fills the cache
+	Manifest string   // describes a project
+	Caches   []string // from the home, unless the user has moved them
+	Fetch    string   // a command that fills them
 
 	List     string // names the dependencies
 	mentions string // is in that list if it has any that must be downloaded
 	vendored string // exists in a project that has its own copies
 }
 
-// BuildTools lists those that are known.
-var BuildTools = []BuildTool{
-	{
-		Name: "Cargo", Programs: []string{"cargo"}, Manifest: "Cargo.toml", Cache: ".cargo/registry", Variable: "CARGO_HOME",
-		Movable: ".cargo", Fetch: "cargo fetch", List: "Cargo.lock", mentions: `source = "`, vendored: "vendor",
-	},
-	{
-		Name: "Go", Programs: []string{"go"}, Manifest: "go.mod", Cache: "go/pkg/mod", Variable: "GOMODCACHE",
-		Movable: "go/pkg/mod", Fetch: "go mod download", List: "go.sum", mentions: "h1:", vendored: "vendor/modules.txt",
-	},
-	{
-		Name: "Maven", Programs: []string{"mvn", "mvnw"}, Manifest: "pom.xml", Cache: ".m2/repository",
+// The tools that are known.
+var (
+	Cargo = BuildTool{
+		Name: "Cargo", Programs: []string{"cargo"}, Manifest: "Cargo.toml", Caches: []string{".cargo/registry", ".cargo/git"},
+		Fetch: "cargo fetch", List: "Cargo.lock", mentions: `source = "`, vendored: "vendor",
+	}
+	Go = BuildTool{
+		Name: "Go", Programs: []string{"go"}, Manifest: "go.mod", Caches: []string{"go/pkg/mod"},
+		Fetch: "go mod download", List: "go.sum", mentions: "h1:", vendored: "vendor/modules.txt",
+	}
+	Maven = BuildTool{
+		Name: "Maven", Programs: []string{"mvn", "mvnw"}, Manifest: "pom.xml", Caches: []string{".m2/repository"},
 		Fetch: "mvn verify", List: "pom.xml", mentions: "<project", // even its plugins are downloaded
-	},
-}
+	}
+
+	BuildTools = []BuildTool{Cargo, Go, Maven}
+)
 
 // maxList is how much of a list of dependencies is searched.
 const maxList = 1 << 20
@@ -46,14 +46,11 @@ func (t BuildTool) Downloads(dir string) bool {
 	if t.vendored != "" && isPresent(path.Join(dir, t.vendored)) {
 		return false
 	}
-	list, _ := disk.ReadHead(path.Join(dir, t.List), maxList) // most projects have none
-	return strings.Contains(string(list), t.mentions)
+	return t.Lists(dir, t.mentions)
 }
 
-// LocalCache returns the path of the cache, given a function that reads the user's variables.
-func (t BuildTool) LocalCache(getenv func(string) string) string {
-	if moved := getenv(t.Variable); path.IsAbs(moved) {
-		return path.Join(moved, strings.TrimPrefix(t.Cache, t.Movable))
-	}
-	return path.Join(getenv("HOME"), t.Cache)
+// Lists reports whether the list of dependencies of the project in dir contains a string.
+func (t BuildTool) Lists(dir, text string) bool {
+	list, _ := disk.ReadHead(path.Join(dir, t.List), maxList) // most projects have none
+	return strings.Contains(string(list), text)
 }

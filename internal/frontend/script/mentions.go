@@ -52,12 +52,7 @@ func (o *Options) mentions() []shelltext.Mention {
 	if o.Workdir != "" { // they are the worker's
 		return nil
 	}
-	found := shelltext.Parse(o.shellCode()).Paths(shelltext.Context{Lookup: o.lookup, Read: func(name string) string {
-		if local := withHome(name); !isProvided(local) {
-			return shelltext.ReadFile(local)
-		}
-		return ""
-	}})
+	found := shelltext.Parse(o.shellCode()).Paths(shelltext.Context{Lookup: o.lookup, Read: readHelper})
 	for _, word := range o.Words[1:] {
 		if _, value, assigns := strings.Cut(word, "="); assigns {
 			word = value
@@ -71,12 +66,20 @@ func (o *Options) mentions() []shelltext.Mention {
 	return found
 }
 
+// readHelper returns the shell code of a local script that another one runs, or "".
+func readHelper(name string) string {
+	if local := withHome(name); !isProvided(local) {
+		return shelltext.ReadFile(local)
+	}
+	return ""
+}
+
 // lookup returns a positional parameter of the script, or a variable that it gets or that the user means it to get.
 func (o *Options) lookup(name string) (string, bool) {
 	if n, err := strconv.Atoi(name); err == nil && n > 0 && n < len(o.Words) {
 		return o.Words[n], true
 	}
-	for _, pair := range o.Spec.Env {
+	for _, pair := range slices.Concat(o.Spec.Env, o.Spec.SealedEnv) {
 		if value, ok := strings.CutPrefix(pair, name+"="); ok {
 			return value, true
 		}

@@ -127,7 +127,7 @@ func (p *Plan) Pack(to Destination, warn func(string)) (*Job, error) {
 	job.Notes = returnOutside(&o, b, p.physical)
 	job.Notes = append(p.pathNotes(b), job.Notes...)
 	job.options = o
-	job.Unsent = job.remedies((&finder{Job: job}).findNeeds(p.mentions))
+	job.Unsent = job.unsent(p.mentions)
 	job.Flags = job.flagsFor(unsentDirs)
 	if err := job.consultRecord(warn); err != nil {
 		return nil, err

@@ -74,6 +74,9 @@ type Options struct {
 	Spec api.JobSpec
 }
 
+// Needs returns enough of the job to tell which nodes can run it.
+func (o *Options) Needs() api.JobSpec { return jobSpec(*o, "") }
+
 // jobSpec returns the job without its inputs.
 func jobSpec(o Options, command string) api.JobSpec {
 	spec := o.Spec

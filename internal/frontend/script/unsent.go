@@ -65,6 +65,11 @@ type finder struct {
 	made    []string // the directories that the script creates
 }
 
+// unsent returns the mentioned paths that a task will lack.
+func (j *Job) unsent(mentions []shelltext.Mention) []Unsent {
+	return j.remedies((&finder{Job: j}).findNeeds(mentions))
+}
+
 // isData reports whether it makes sense to send a local path.
 func (j *finder) isData(local string) bool {
 	absolute, _ := filepath.Abs(local)

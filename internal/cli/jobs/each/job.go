@@ -18,6 +18,8 @@ import (
 	"github.com/meshnode/meshnode/internal/compat/parallel/plan"
 	"github.com/meshnode/meshnode/internal/core/data/bundlefile"
 	"github.com/meshnode/meshnode/internal/frontend/dirrecord"
+	"github.com/meshnode/meshnode/internal/frontend/pipeline"
+	"github.com/meshnode/meshnode/internal/server/localapi"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -95,7 +97,7 @@ func (r *runner) spec(jobs []*plan.Job) api.JobSpec {
 			Steps: []api.ProgramSpec{{Kind: protocol.Exec, Command: text, Errands: true}},
 		}},
 		FileSet: r.bundle.FileSet, Env: r.plan.Env, Secrets: o.Secrets, Memory: o.Memory, Output: math.MaxInt64,
-		SealedEnv: r.plan.SealedEnv, LeftOut: r.leftOut,
+		SealedEnv: r.plan.SealedEnv, ShareSealedEnv: r.sharesEnv, LeftOut: r.leftOut,
 		Timeout: o.Lifetime(), Expire: o.Expire, Require: o.Require, Image: r.image, LogLimit: o.LogLimit,
 		Policy: protocol.Policy{Priority: o.Priority, AtOnce: r.atOnce, Delay: o.Delay, Once: o.Once, Speculate: o.Speculate},
 	}
@@ -110,4 +112,13 @@ func (r *runner) spec(jobs []*plan.Job) api.JobSpec {
 		spec.Policy.Queue = protocol.ByPriority
 	}
 	return spec
+}
+
+// checkRunnable refuses commands that no member could run, before their files are stored.
+func checkRunnable(ctx context.Context, c *localapi.Client, o *plan.Options) error {
+	spec := api.JobSpec{Require: o.Require, Policy: protocol.Policy{WaitForNode: o.Detach}}
+	if err := pipeline.CheckRunnable(ctx, c, spec, stageName); err != nil {
+		return advice.Submit(ctx, render.FetchNames(ctx, c).ReplaceInError(err))
+	}
+	return nil
 }

@@ -132,8 +132,8 @@ func (r *runner) ended(ctx context.Context, job protocol.CID, j *plan.Job, d api
 	status, failed := x.failed()
 	if failed {
 		x.stderr = string(complaint.text)
-	} else if r.unsent == "" && bytes.Contains(complaint.text, []byte("No such file or directory")) {
-		r.unsent = unsentArgument(r.plan, j, string(complaint.text), false) // a pipeline hides such a failure
+	} else if r.unsent == "" {
+		r.unsent = r.missedQuietly(j, complaint.text) // a pipeline hides such a failure
 	}
 	isDirect := job == "" // in a job, the mesh has made all attempts
 	if failed && isDirect && j.Tries < r.plan.Options.Retries {
@@ -260,7 +260,7 @@ func (r *runner) entry(x *outcome) *parallel.Entry {
 	e := &parallel.Entry{
 		Seq: x.job.Seq, Host: r.host(x), Started: x.end.Started, Took: x.end.Duration,
 		Send: x.job.Packed.Size(), Receive: x.done.Size, Exit: x.end.Exit, Signal: x.end.Signal,
-		Command: x.command(), Identity: x.job.Packed.Identity,
+		Command: x.command(), Identity: r.plan.Identity(x.job),
 	}
 	if _, failed := x.failed(); failed && e.Exit == 0 && e.Signal == 0 {
 		e.Exit = 1

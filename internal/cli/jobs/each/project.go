@@ -16,6 +16,7 @@ import (
 	"github.com/meshnode/meshnode/internal/frontend/notice"
 	"github.com/meshnode/meshnode/internal/frontend/pipeline"
 	"github.com/meshnode/meshnode/internal/frontend/project"
+	"github.com/meshnode/meshnode/internal/frontend/script"
 )
 
 // confirmSize fails if --project=all would send more than the user agrees to.
@@ -26,37 +27,81 @@ func confirmSize(ctx context.Context, o *plan.Options) error {
 	return submit.ConfirmSize(ctx, new(project.Listing).CheckSize(), os.Stdin, os.Stderr)
 }
 
-// projectVariables returns a job that has only the variables of a project's commands, and a report on them.
-func projectVariables(p *plan.Plan) (api.JobSpec, jobenv.Report) {
-	spec := api.JobSpec{Env: p.Env, Secrets: p.Options.Secrets}
-	report := jobenv.Inherit(&spec, "", jobenv.Export{ProjectAll: p.Options.ProjectAll}, os.Environ())
-	return spec, report
+// variables are those that a run's commands get.
+type variables struct {
+	jobenv.Report
+	spec api.JobSpec // has nothing else
 }
 
-// completeProject records what a project leaves out, and prints its summary.
-func (r *runner) completeProject(ctx context.Context, env envplan.Plan, stderr io.Writer) {
-	_, variables := projectVariables(r.plan)
-	r.leftOut = slices.Concat(r.bundle.LeftOut(), variables.LeftOut).Truncated()
+// findVariables selects the variables of a plan's commands. See pipeline.PassPlainVariables for node.
+func findVariables(ctx context.Context, node pipeline.Assessor, p *plan.Plan) variables {
+	o := p.Options
+	v := variables{spec: api.JobSpec{Env: p.Env, Secrets: o.Secrets}}
+	if o.ProjectAll {
+		v.Report = jobenv.Inherit(&v.spec, p.Code(), jobenv.Export{ProjectAll: true}, os.Environ())
+		return v
+	}
+	if o.OnEveryNode() {
+		node = nil
+	}
+	job := pipeline.Plain{Code: p.Code(), All: o.AllVariables(), InImage: o.Image != nil}
+	v.Report = pipeline.PassPlainVariables(ctx, node, &v.spec, job)
+	return v
+}
 
-	notify := notice.Printer(stderr)
-	notify(pipeline.Summary{Notes: slices.Concat([]string{r.bundle.ProjectNote()}, env.Notes, variables.Sealed), LeftOut: r.leftOut})
-	for _, text := range variables.Problems {
+// passVariables gives a plan's commands their variables, once it has read its input. Those of --project=all are part of
+// the bundle, so the plan has them already.
+func passVariables(ctx context.Context, node pipeline.Assessor, p *plan.Plan) variables {
+	v := findVariables(ctx, node, p)
+	if !p.Options.ProjectAll {
+		p.Inherit(v.spec.SealedEnv)
+	}
+	return v
+}
+
+// reportProblems prints the variables that the commands will lack. A project's summary has the notes.
+func (v variables) reportProblems(o *plan.Options, notify func(pipeline.Notice)) {
+	if !o.Project && len(v.Notes) > 0 {
+		notify(pipeline.Summary{Notes: v.Notes})
+	}
+	for _, text := range v.Problems {
 		notify(pipeline.Problem(text))
 	}
-	flags := slices.Clone(env.Flags)
-	for _, link := range r.bundle.UnsentLinks() {
-		flags = append(flags, "--file "+shellword.Quote(link))
+}
+
+// reportInputs records what a project leaves out and prints its summary. For any run, it prints what the commands will
+// lack, and the flags that provide it.
+func (r *runner) reportInputs(env envplan.Plan, v variables, unsent []script.Unsent, stderr io.Writer) {
+	o, notify := r.plan.Options, notice.Printer(stderr)
+	var flags []string
+	if o.Project {
+		r.leftOut = slices.Concat(r.bundle.LeftOut(), v.LeftOut).Truncated()
+		notify(pipeline.Summary{Notes: slices.Concat([]string{r.bundle.ProjectNote()}, env.Notes, v.Sealed), LeftOut: r.leftOut})
+		flags = slices.Clone(env.Flags)
+		for _, link := range r.bundle.UnsentLinks() {
+			flags = append(flags, "--file "+shellword.Quote(link))
+		}
+	}
+
+	v.reportProblems(o, notify)
+	flags = append(flags, v.Flags...)
+	if len(unsent) > 0 {
+		notify(pipeline.UnsentPaths{Paths: unsent})
+	}
+	for _, u := range unsent {
+		flags = append(flags, u.Flags...)
 	}
 	pipeline.Suggest(notify, flags)
 }
 
 // dryRun prints the commands that would run. For a project, it lists the files and variables on stderr.
 func dryRun(ctx context.Context, p *plan.Plan, width int, stdout, stderr io.Writer) error {
-	if p.Options.Project {
-		p.OnBundle = func(b *bundle.Bundle) {
-			spec, variables := projectVariables(p)
-			notice.PrintPreview(stderr, pipeline.NewPreview(&spec, b.SharedFiles(), slices.Concat(b.LeftOut(), variables.LeftOut)))
+	p.OnBundle = func(b *bundle.Bundle) {
+		v := passVariables(ctx, nil, p)
+		if p.Options.Project {
+			notice.PrintPreview(stderr, pipeline.NewPreview(&v.spec, b.SharedFiles(), slices.Concat(b.LeftOut(), v.LeftOut)))
 		}
+		v.reportProblems(p.Options, notice.Printer(stderr))
 	}
 	return p.DryRun(ctx, width, stdout)
 }

@@ -50,8 +50,7 @@ func Run(ctx context.Context, home config.Home, p *plan.Plan, stdout, stderr io.
 		return err
 	}
 	if o.ProjectAll {
-		spec, _ := projectVariables(p)
-		p.SealedEnv = spec.SealedEnv
+		p.SealedEnv = findVariables(ctx, nil, p).spec.SealedEnv
 	}
 	if o.DryRun {
 		return dryRun(ctx, p, width, stdout, stderr)
@@ -66,6 +65,11 @@ func Run(ctx context.Context, home config.Home, p *plan.Plan, stdout, stderr io.
 	defer c.Close()
 	if err := placePrograms(ctx, c, p, stderr); err != nil {
 		return err
+	}
+	if selected == nil && o.Image == nil { // a selection and an image have checks of their own
+		if err := checkRunnable(ctx, c, o); err != nil {
+			return err
+		}
 	}
 	var set bundlefile.Writer
 	if o.OnEveryNode() && o.Image == nil { // this process sends the files, without a job
@@ -90,9 +94,8 @@ func Run(ctx context.Context, home config.Home, p *plan.Plan, stdout, stderr io.
 		return err
 	}
 	r := &runner{plan: p, client: c, bundle: ready.Bundle, python: env, out: stdout, errout: os.Stderr}
-	if o.Project {
-		r.completeProject(ctx, planned, stderr)
-	}
+	passed := passVariables(ctx, c, p)
+	r.sharesEnv = passed.spec.ShareSealedEnv
 	r.fetch = func(ctx context.Context, d api.TaskDone, w io.Writer) error { return c.Cat(ctx, d.Result, w) }
 	if p.Concurrency != (parallel.Concurrency{}) {
 		r.atOnce = min(width, protocol.MaxTasks)
@@ -116,6 +119,7 @@ func Run(ctx context.Context, home config.Home, p *plan.Plan, stdout, stderr io.
 	} else if o.Resumes() {
 		warnOfMissingOutputs(r.errout, ready.Jobs, r.todo, o)
 	}
+	r.reportInputs(planned, passed, r.findUnsent(sent), stderr)
 	if err := r.seal(sent, set); err != nil {
 		return err
 	}

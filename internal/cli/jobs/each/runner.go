@@ -28,6 +28,7 @@ import (
 	"github.com/meshnode/meshnode/internal/compat/parallel/plan"
 	"github.com/meshnode/meshnode/internal/frontend/effects"
 	"github.com/meshnode/meshnode/internal/frontend/receive"
+	"github.com/meshnode/meshnode/internal/frontend/script"
 	"github.com/meshnode/meshnode/internal/server/localapi"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -45,7 +46,8 @@ type runner struct {
 	bundle *bundle.Bundle
 	python *pythonenv.Env
 
-	leftOut protocol.LeftOut
+	leftOut   protocol.LeftOut
+	sharesEnv bool // see api.JobSpec.ShareSealedEnv
 
 	image  *api.Image // nil without --image
 	input  string     // the bundle that bundle filled
@@ -61,8 +63,9 @@ type runner struct {
 	tally  parallel.Tally
 	order  order
 	show   *progress.Display
-	failed *failedCommand // the failed command with the lowest number
-	unsent string         // a warning about an argument that a successful command did not find
+	failed *failedCommand       // the failed command with the lowest number
+	unsent string               // a warning about a file that a successful command did not find
+	check  *script.CommandCheck // nil if the commands name no local paths
 	files  receive.Receiver
 	// noteSent adds a job that returns files to the record of the working directory.
 	noteSent func(protocol.CID)

@@ -21,6 +21,7 @@ import (
 	"github.com/meshnode/meshnode/internal/frontend/envplan"
 	"github.com/meshnode/meshnode/internal/frontend/notice"
 	"github.com/meshnode/meshnode/internal/frontend/pipeline"
+	"github.com/meshnode/meshnode/internal/frontend/script"
 	"github.com/meshnode/meshnode/internal/server/localapi"
 	"github.com/meshnode/meshnode/internal/server/localapi/route"
 	"github.com/meshnode/meshnode/protocol"
@@ -50,6 +51,13 @@ func (n socketNode) CheckServices(ctx context.Context) error {
 		return fmt.Errorf("%w, and does not support --replicas", route.ErrOldNode)
 	}
 	return err
+}
+
+func (n socketNode) CheckRunnable(ctx context.Context, spec api.JobSpec) error {
+	if err := pipeline.CheckRunnable(ctx, n, spec, script.Stage); err != nil {
+		return advice.Submit(ctx, render.FetchNames(ctx, n).ReplaceInError(err))
+	}
+	return nil
 }
 
 func (n socketNode) Submit(ctx context.Context, spec api.JobSpec, report api.Progress) (protocol.CID, error) {

@@ -75,7 +75,7 @@ func (b *Bundle) LeftOut() (left protocol.LeftOut) {
 	caches := slices.Clone(homeCaches)
 	for _, tool := range project.BuildTools {
 		if slices.ContainsFunc(p.Files, func(name string) bool { return path.Base(name) == tool.Manifest }) {
-			caches = append(caches, tool.Cache)
+			caches = append(caches, tool.Caches...)
 		}
 	}
 	for _, name := range caches {

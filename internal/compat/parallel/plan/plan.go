@@ -12,6 +12,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"path"
 	"slices"
 	"strings"
 
@@ -41,8 +42,12 @@ type Plan struct {
 	warn        func(text string)
 	imageDigest string // see bundle.Rules
 
-	// SealedEnv has the variables of --project=all. Like Env, they are part of each command's identity.
+	// SealedEnv has the variables of --project=all or of Inherit. Like Env, they are part of each command's identity.
 	SealedEnv []string
+	inherited []string // those of Inherit, sorted
+	// warnedOfLog means that Pending has reported commands that ran without them.
+	warnedOfLog bool
+
 	// OnLayout, if set, is called with all commands before their files are read.
 	OnLayout func([]*Job)
 	// OnBundle, if set, is called when the files that all commands share have been listed.
@@ -56,6 +61,8 @@ type Plan struct {
 	Rules   bundle.Rules
 	Shell   string // "" for sh
 	Env     []string
+
+	argumentCode string // see Code
 }
 
 // Job is one command of a plan.
@@ -228,6 +235,7 @@ func (p *Plan) readArgs(width int) ([]parallel.Job, error) {
 		if p.Shell, p.Env, err = p.Options.environ(slices.Concat(p.Words, slices.Concat(table.Records...))); err != nil {
 			return nil, err
 		}
+		p.argumentCode = codeWithVariables(table.Records)
 	}
 	batch := parallel.Batch{Size: p.Options.perJob()}
 	if p.Options.fills() {
@@ -290,6 +298,18 @@ func (p *Plan) job(j parallel.Job) (*Job, error) {
 		}
 	}
 	return out, nil
+}
+
+// PathsOf returns the clean paths that a word with replacement strings names for a job. It returns none for any other word.
+func (p *Plan) PathsOf(word string, j *Job) (paths []string) {
+	t, err := parallel.Parse(word, p.Options.syntax(p.Names))
+	if err != nil || !t.Uses() {
+		return nil
+	}
+	for _, name := range t.Paths(&j.Job) {
+		paths = append(paths, path.Clean(name))
+	}
+	return paths
 }
 
 // MaxPerJob returns the maximum number of commands in one job.

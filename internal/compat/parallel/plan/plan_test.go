@@ -225,6 +225,39 @@ func TestResume(t *testing.T) {
 	}
 }
 
+func TestResumeWithInheritedVariables(t *testing.T) {
+	for _, c := range []struct {
+		logged, now string
+		pending     int
+		warns       bool
+	}{
+		{"DEPTH=7", "DEPTH=7", 0, false},
+		{"DEPTH=7", "DEPTH=8", 1, false},
+		{"", "DEPTH=7", 0, true}, // as an earlier release has logged it
+	} {
+		t.Chdir(t.TempDir())
+		p, jobs := prepare(t, "joblog=log resume", "echo ::: a", "")
+		p.Inherit(strings.Fields(c.logged))
+		log, err := parallel.OpenLog("log", false)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := errors.Join(log.Write(&parallel.Entry{Seq: 1, Identity: p.Identity(jobs[0])}), log.Close()); err != nil {
+			t.Fatal(err)
+		}
+		if log, err = parallel.ReadLog("log"); err != nil {
+			t.Fatal(err)
+		}
+
+		warned := false
+		p.warn = func(string) { warned = true }
+		p.Inherit(strings.Fields(c.now))
+		if got := len(p.Pending(jobs, log)); got != c.pending || warned != c.warns {
+			t.Errorf("%+v: %d commands are pending, and warned is %t", c, got, warned)
+		}
+	}
+}
+
 func TestPrepareFailsWithItsInput(t *testing.T) {
 	broken := errors.New("broken input")
 	silent, w := io.Pipe()

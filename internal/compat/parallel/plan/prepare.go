@@ -5,11 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"slices"
 
 	"github.com/meshnode/meshnode/internal/compat/parallel"
 	"github.com/meshnode/meshnode/internal/compat/parallel/bundle"
 	"github.com/meshnode/meshnode/internal/core/data/bundlefile"
+	"github.com/meshnode/meshnode/internal/frontend/jobenv"
 )
 
 // prepared holds the commands of a plan, ready to be submitted.
@@ -57,7 +57,7 @@ func (p *Plan) pack(out *prepared, width int, set bundlefile.Adder) error {
 		p.warn(text)
 	}
 	p.Rules.ImageDigest = p.imageDigest
-	if out.Bundle, err = bundle.New(set, &p.Rules, slices.Concat(p.SealedEnv, p.Env), p.warn); err != nil {
+	if out.Bundle, err = bundle.New(set, &p.Rules, p.contextEnv(), p.warn); err != nil {
 		return err
 	}
 	if p.OnBundle != nil {
@@ -114,19 +114,30 @@ func (p *Plan) packBlocks(out *prepared) error {
 	}
 }
 
-// Pending returns the jobs that have to run, which with --resume are those that log lacks.
+// Pending returns the jobs that have to run, which with --resume are those that log lacks. A command that has run without
+// the variables of Inherit, as in an earlier release, counts too, with a warning.
 func (p *Plan) Pending(jobs []*Job, log *parallel.Log) []*Job {
 	if !p.Options.Resumes() {
 		return jobs
 	}
-	identities := make([]string, len(jobs))
+	identities, bare := make([]string, len(jobs)), make([]string, len(jobs))
 	for i, j := range jobs {
-		identities[i] = j.Packed.Identity
+		identities[i] = p.Identity(j)
+		bare[i] = j.Packed.Identity
 	}
+	done := log.Done(identities, p.Options.ResumeFailed, p.Options.Once)
+	doneBare := log.Done(bare, p.Options.ResumeFailed, p.Options.Once)
+
 	var todo []*Job
-	for i, done := range log.Done(identities, p.Options.ResumeFailed, p.Options.Once) {
-		if !done {
-			todo = append(todo, jobs[i])
+	for i, j := range jobs {
+		switch {
+		case done[i]:
+		case !doneBare[i]:
+			todo = append(todo, j)
+		case !p.warnedOfLog:
+			p.warnedOfLog = true
+			p.warn("the job log skips commands that ran without your variables (" + jobenv.ListNames(jobenv.Names(p.inherited)) +
+				"); to run them again, start a new log")
 		}
 	}
 	return todo

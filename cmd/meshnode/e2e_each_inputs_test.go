@@ -1,0 +1,68 @@
+//go:build e2e
+
+package main_test
+
+import (
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+// eachNamesUnsentFiles checks commands that succeed although they lack a local file.
+func eachNamesUnsentFiles(t *testing.T, a *process) {
+	dir := t.TempDir()
+	for name, text := range map[string]string{
+		"data/a.txt": "1\n", "data/b.txt": "2\n", "tool": "cat data/$1.txt\n", "run.sh": "cat data/$1.txt\n", ".gitignore": "tool\n",
+	} {
+		write(t, filepath.Join(dir, name), text)
+	}
+	for _, c := range []struct {
+		args []string
+		want string // in the advice, or "" for none
+	}{
+		{[]string{"cat data/{}.txt 2>/dev/null | wc -l", ":::", "a", "b"}, "each --transferfile 'data/{}.txt' 'cat"},
+		{[]string{"--project", "sh ./tool {} 2>/dev/null | wc -l", ":::", "a"}, "each --file tool --project"},
+		{[]string{"ls {} 2>/dev/null | wc -l", ":::", "data"}, "each --transfer 'ls"},
+		{[]string{"cat $(echo data/{}.txt) | wc -l", ":::", "a"}, "before the command, add --transferfile"},
+		{[]string{"--transferfile", "data/{}.txt", "--file", "run.sh", "sh run.sh {}", ":::", "a"}, ""},
+		{[]string{"--transfer=false", "test -n {}", ":::", "data"}, ""},
+		{[]string{"echo {}", ":::", "data"}, ""},
+	} {
+		_, advice, status := a.work(dir, "", c.args...)
+		if status != 0 || !strings.Contains(advice, c.want) || c.want == "" && advice != "" {
+			t.Errorf("each %q: got status %d, and want %q in:\n%s", c.args, status, c.want, advice)
+		}
+	}
+}
+
+// namedVariablesTravel needs a node a that runs no commands, and is thus no recipient of the jobs of b.
+func namedVariablesTravel(t *testing.T, a, b *process) {
+	dir := t.TempDir()
+	defer func(env []string) { b.env = env }(b.env)
+	b.env = append(b.env, "TEST_DEPTH=7", "TEST_OTHER=8", "TEST_TOKEN=correct-horse", "BASH_FUNC_show%%=() { echo $1=$TEST_DEPTH; }")
+	for _, c := range []struct {
+		args          []string
+		want, warning string
+	}{
+		{[]string{"echo {}=$TEST_DEPTH; env | grep -c ^TEST_"}, "x=7\n1", ""},
+		{[]string{"show"}, "x=7", ""},
+		{[]string{"echo {}=$TEST_TOKEN"}, "x=", "--secret TEST_TOKEN"},
+		{[]string{"--env", "_", "env | grep ^TEST_ | sort; : {}"}, "TEST_DEPTH=7\nTEST_OTHER=8", "TEST_TOKEN"},
+	} {
+		args := append(append([]string{"each"}, c.args...), ":::", "x")
+		if got := b.expect(dir, 0, c.warning, args...); got != c.want {
+			t.Errorf("%q printed %q, want %q", args, got, c.want)
+		}
+	}
+
+	job := b.expect(dir, 3, "", "submit", "--wait", "--parsable", "--", "echo depth $TEST_DEPTH; exit 3")
+	for _, other := range []*process{a, b} { // the second retry needs the first to have shared the variable again
+		job = other.expect(dir, 1, "", "job", "retry", "--wait", job)
+		if logs := other.must("job", "logs", job); !strings.Contains(logs, "depth 7\n") {
+			t.Errorf("the retry from %s logged:\n%s", other.name, logs)
+		}
+	}
+	all := b.expect(dir, 3, "", "submit", "--wait", "--parsable", "--env", "_", "--", "exit 3")
+	a.expect(dir, 1, "retry it there", "job", "retry", all)
+	a.expect(dir, 1, "GPU", "submit", "--gpus", "1", "--project=all", "--", "true")
+}
