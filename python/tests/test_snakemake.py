@@ -41,7 +41,7 @@ rule broken:
 """
 
 # The first run of a part on box1 waits until the test kills that node.
-STALL = "[ $MESHNODE_NODE != box1 ] || sleep 600"
+STALL = "case $HOME in */box1/*) sleep 600;; esac"
 
 # Every way to learn about files and variables ends up in the output. No file of raw is an input.
 READING = r"""

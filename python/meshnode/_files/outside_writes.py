@@ -62,7 +62,7 @@ def is_state(name: str, is_directory: bool, is_for_tools: bool) -> bool:
 def private_directories(root: str) -> dict[str, str]:
     """Returns the temporary directories of the sandbox of a worker that runs in root, with their names in messages.
 
-    They are beside root. Unlike /tmp itself, its source shows nothing of what is mounted below /tmp.
+    They are beside root. Unlike /tmp itself, its source does not show the mounts below /tmp.
     """
     if not sandbox.active():
         return {}
@@ -156,7 +156,8 @@ class Writes:
         state = self._state_above(path, event == "os.mkdir")
         if state in self._scoped:
             return
-        if state and is_programs and event == "os.mkdir" and len(self._own) < MAX_FILES:
+        is_own_directory = is_programs and event == "os.mkdir"
+        if state and is_own_directory and len(self._own) < MAX_FILES:
             self._own.add(state)
         if state and not is_programs and state not in self._own:
             return
@@ -204,7 +205,7 @@ def command_paths(event: str, args: Any) -> list[str]:
 
 
 def _paths(event: str, args: Any) -> list[str]:
-    """Returns the absolute paths that an event may write. Devices are none."""
+    """Returns the absolute paths that an event may write, except for devices."""
     try:
         if event in COMMANDS:
             found = command_paths(event, args)
