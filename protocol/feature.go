@@ -40,6 +40,7 @@ const (
 
 	FeatureSmallJobs // CommitSmallCall and Ack.Root
 	FeatureBacklog   // Ping.Vouches, CompareJobsCall and HandJobsCall
+	FeatureSharedEnv // Secrets.Shared
 )
 
 // features gives each feature its level. A node of levelLabeled states no level, so each of its features has a
@@ -80,6 +81,7 @@ var features = [...]struct {
 
 	FeatureSmallJobs: {level: LevelSmallJobs},
 	FeatureBacklog:   {level: LevelSmallJobs},
+	FeatureSharedEnv: {level: LevelSmallJobs},
 }
 
 // Label returns the label that a job requires in order to run only on nodes with the feature. It is empty if

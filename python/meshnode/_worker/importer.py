@@ -24,7 +24,7 @@ from typing import Any, Callable
 from .._files.lookups import ENVIRONMENT
 from .._packages import modules
 from .._packages.modules import Location
-from .._pickling import origins
+from .._pickling import memmaps, origins
 from .._pickling.unpickling import Changes, received
 from .._system.machine import identity
 from .changes import follower
@@ -164,6 +164,8 @@ class _Loader(origins.Loader):
     def exec_module(self, module: ModuleType) -> None:
         with follower.importing(self.name):
             super().exec_module(module)
+        for name, value in list(vars(module).items()):
+            memmaps.watch_recreated(f"{self.name}.{name}", value)
 
 
 def install(mirror: Mirror, names: list[str], directories: list[str]) -> None:
@@ -218,13 +220,18 @@ class AfterImport:
             sys.meta_path.insert(0, self)
 
     def find_spec(self, name: str, path: Sequence[str] | None, target: ModuleType | None = None) -> ModuleSpec | None:
-        spec = importlib.machinery.PathFinder.find_spec(name, path) if name == self._name else None
+        if name != self._name:
+            return None
+        finders: list[Any] = sys.meta_path
+        later = (finder for finder in finders[finders.index(self) + 1 :] if hasattr(finder, "find_spec"))
+        spec: ModuleSpec | None = next(filter(None, (finder.find_spec(name, path, target) for finder in later)), None)
         if spec is not None and spec.loader is not None:
             execute = spec.loader.exec_module
 
             def exec_module(module: ModuleType) -> None:
                 execute(module)
-                self._then(module)
+                if module.__name__ == name:  # an archive has one loader for all its modules
+                    self._then(module)
 
             spec.loader.exec_module = exec_module  # type: ignore[method-assign]
         return spec
