@@ -19,6 +19,9 @@ type JobQuery struct {
 	// Limit keeps only so many of the newest selected jobs. With AllOpen, older ones stay if they have not ended.
 	Limit   int
 	AllOpen bool
+	// SkipBacklog leaves out the durable calls that wait on disk, unless they are among the newest Limit jobs. There may be
+	// a million of them.
+	SkipBacklog bool
 	// CheckActors shows the job of a durable actor as waiting if its state is unavailable. The check takes time.
 	CheckActors bool
 }

@@ -86,7 +86,9 @@ func (n *Node) RemoveMember(ctx context.Context, id peer.ID, o RemoveOptions) (R
 	list, err := n.FindJobs(ctx, JobQuery{States: []string{jobquery.Open}})
 	if err != nil {
 		r.JobsError = err.Error()
-	} else if list.Silent+list.SilentRegions > 0 || list.Cut {
+	} else if list.Cut {
+		r.JobsError = "too many jobs are open for one list"
+	} else if list.Silent+list.SilentRegions > 0 {
 		r.JobsError = "some members did not answer in time"
 	}
 	for _, job := range list.Jobs {

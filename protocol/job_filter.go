@@ -101,6 +101,9 @@ type JobFilter struct {
 	Dissent []CID `cbor:"8,keyasint,omitempty"`
 	// Submitters is like Submitter for the machines of a person. Nodes without FeaturePeople ignore it.
 	Submitters []peer.ID `cbor:"9,keyasint,omitempty"`
+	// SkipBacklog lets a node leave out the small jobs without secrets that wait on its disk, such as durable calls
+	// behind others. Matches ignores it.
+	SkipBacklog bool `cbor:"10,keyasint,omitempty"`
 }
 
 func (f *JobFilter) bounded() bool {

@@ -183,9 +183,9 @@ type SubmitAnswer struct {
 	Unmet *Unmet `cbor:"6,keyasint,omitempty"`
 	// Pause asks the submitter to wait before it goes on, because the coordinator is behind. Earlier releases omit it.
 	Pause time.Duration `cbor:"7,keyasint,omitempty"`
-	// Full means that the coordinator has refused the job, because it has MaxOpenJobs or lacks the disk space. Earlier
+	// AtLimit means that the coordinator has refused the job, because it has MaxOpenJobs or lacks the disk space. Earlier
 	// releases omit it.
-	Full bool `cbor:"8,keyasint,omitempty"`
+	AtLimit bool `cbor:"8,keyasint,omitempty"`
 }
 
 // Bounded implements Answer.

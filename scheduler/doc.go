@@ -28,7 +28,7 @@
 // # What is known about a job
 //
 //   - [Ledger] is the set of signed receipts and facts (ledger.go, facts.go, announce.go). [Courier] resends them until the
-//     coordinators have them, and [Reconciler] compares the ledgers of ended jobs.
+//     coordinators have them, and [Ending] is what nodes compare of an ended job.
 //   - [Plan] derives from a ledger which tasks are done, which are ready, and the job's root (plan.go, ready.go,
 //     result.go, final.go, loss.go, state.go). votes.go, verify.go and merge.go decide between different results.
 //   - [Lay] turns a description of a job into its stages, and [Release] decides when its inputs may be dropped.

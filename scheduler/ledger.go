@@ -208,6 +208,15 @@ func (l *Ledger) workers() map[peer.ID]int {
 // executions counts the finished runs, including failed ones.
 func (l *Ledger) executions() int { return l.receipts + l.facts.failed }
 
+// Len returns the number of receipts and facts.
+func (l *Ledger) Len() int {
+	n := l.receipts + l.facts.failed + len(l.facts.losses)
+	for _, facts := range l.facts.job {
+		n += len(facts)
+	}
+	return n
+}
+
 // Overflowed reports whether the ledger has dropped a receipt. The node may still hold that result,
 // and must then keep the receipt elsewhere (rule R2).
 func (l *Ledger) Overflowed() bool { return l.overflowed }

@@ -26,6 +26,8 @@ var compareBackoff = backoff.Policy{First: time.Second, Max: 30 * time.Minute}
 // the job's coordinators until they agree. It compares again only when its version changes or a node
 // becomes a coordinator, so jobs cost nothing while neither happens. An end that a returning node may void is
 // also compared once after each return.
+//
+// Deprecated: A Reconciler takes memory for each job, so nodes compare digests of many jobs instead.
 type Reconciler struct {
 	self      peer.ID
 	members   []peer.ID

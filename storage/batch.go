@@ -19,8 +19,8 @@ type Pair struct {
 // them or none.
 func (s *Store) PutMetas(pairs []Pair) error { return s.UpdateMetas(nil, pairs) }
 
-// UpdateMetas deletes some keys and then stores some pairs. It makes all of these changes or none. Deletions alone
-// succeed even if the disk is full.
+// UpdateMetas deletes some keys and then stores some pairs. It makes all of these changes or none. Deletions
+// succeed even if the disk is full, unless some pair has a value.
 func (s *Store) UpdateMetas(deleted []string, pairs []Pair) error {
 	what := fmt.Sprintf("storing %d values", len(pairs))
 	if len(pairs) == 1 {
@@ -32,9 +32,7 @@ func (s *Store) UpdateMetas(deleted []string, pairs []Pair) error {
 				return err
 			}
 		}
-		if len(deleted) > 0 && len(pairs) == 0 {
-			return nil
-		}
+		needsSpace := len(deleted) == 0
 		for _, p := range pairs {
 			if len(p.Key) > maxKey || len(p.Value) > maxValue {
 				return fmt.Errorf("a key of %d bytes and a value of %d, at most %d and %d", len(p.Key), len(p.Value), maxKey, maxValue)
@@ -42,6 +40,12 @@ func (s *Store) UpdateMetas(deleted []string, pairs []Pair) error {
 			if err := batch.Set(spaceKey(userSpace, p.Key), p.Value, nil); err != nil {
 				return err
 			}
+			if len(p.Value) > 0 {
+				needsSpace = true
+			}
+		}
+		if !needsSpace {
+			return nil
 		}
 		return s.checkSpace(metaReserve)
 	})

@@ -81,6 +81,7 @@ func (m *meter) record(from, to peer.ID, name string, body any) {
 		return
 	}
 	sent := message{at: time.Now(), from: from, to: to, text: m.describe(name, body)}
+	sent.compares = name == protocol.CompareJobsCall.Name
 	if ref, ok := body.(*protocol.JobRef); ok {
 		sent.compares = ref.Ended != nil
 	}

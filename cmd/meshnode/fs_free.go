@@ -79,8 +79,7 @@ func showDiskUsage(x *invocation) error {
 	if err := x.table(roomRows(all, spread.CopiesWanted > 0)); err != nil {
 		return err
 	}
-	list, _ := x.node.FindJobs(x.ctx, api.JobQuery{}) // only for the jobs' names
-	notes := slices.Concat(roomNotes(all), jobNotes(all, list.Jobs), envNotes(all))
+	notes := slices.Concat(roomNotes(all), jobNotes(x, all), envNotes(all))
 	if spread.CopiesWanted > 0 {
 		notes = slices.Insert(notes, 0, "the least safe of the spread files: "+safetyOf(&spread))
 	}
@@ -191,7 +190,7 @@ func roomNotes(all []diskUsage) (notes []string) {
 }
 
 // jobNotes names the largest jobs.
-func jobNotes(all []diskUsage, known []api.JobStatus) (notes []string) {
+func jobNotes(x *invocation, all []diskUsage) (notes []string) {
 	sizes := map[protocol.CID]int64{}
 	for _, r := range all {
 		for _, j := range r.LargestJobs {
@@ -204,8 +203,8 @@ func jobNotes(all []diskUsage, known []api.JobStatus) (notes []string) {
 			break
 		}
 		note := fmt.Sprintf("job %s takes %s", job, quantity.FormatBytes(sizes[job]))
-		if at := slices.IndexFunc(known, func(st api.JobStatus) bool { return st.Job == job }); at >= 0 {
-			note += fmt.Sprintf(" (%s, %s)", cmp.Or(termtext.Printable(known[at].Name), "unnamed"), render.StateWord(known[at]))
+		if st, err := x.node.JobStatus(x.ctx, job); err == nil { // otherwise the note lacks only the name
+			note += fmt.Sprintf(" (%s, %s)", cmp.Or(termtext.Printable(st.Name), "unnamed"), render.StateWord(st))
 		}
 		notes = append(notes, note)
 	}

@@ -72,7 +72,7 @@ func (x *invocation) describeBriefly(st node.JobStatus) brief.Job {
 
 // latestRetry returns the newest job that retries an ended one, or the zero CID.
 func (x *invocation) latestRetry(ctx context.Context, st node.JobStatus) protocol.CID {
-	var query api.JobQuery
+	query := api.JobQuery{SkipBacklog: true}
 	if st.Started != nil {
 		query.Since = *st.Started
 	}

@@ -35,13 +35,14 @@ type jobListing struct {
 }
 
 func newJobList(a *app) *cobra.Command {
-	l := &jobListing{query: api.JobQuery{AllOpen: true, CheckActors: true}}
+	l := &jobListing{query: api.JobQuery{AllOpen: true, SkipBacklog: true, CheckActors: true}}
 	cmd := a.define(command{
 		use:     "ls",
 		aliases: []string{"list"},
 		short:   "List jobs, newest first",
-		details: `The list has the newest 500 jobs and all older ones that have not ended, or with --json
-all jobs. It covers what live nodes know, and a warning says if others may be missing.
+		details: `The list has the newest 500 jobs and all older ones that have not ended, except a backlog
+of calls, or with --json all jobs. It covers what live nodes know, and a warning says if
+others may be missing.
 ELAPSED is the time from the submission to the end, and includes any wait.
 
 --state takes open, ended, succeeded, failed, or any state that job ls or top shows. A job
@@ -73,6 +74,7 @@ func (l *jobListing) check(x *invocation) (err error) {
 		return errors.New("--state must not be empty")
 	case l.all, x.json && !x.changed("limit"):
 		l.query.Limit = 0
+		l.query.SkipBacklog = false
 	}
 	if x.changed("since") {
 		if l.query.Since, err = starttime.Since(l.since, time.Local, time.Now()); err != nil {

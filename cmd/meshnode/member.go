@@ -212,7 +212,8 @@ func takeoverText(x *invocation, orphans []api.OrphanedJob) (text string) {
 		return ""
 	}
 
-	open, _ := x.node.FindJobs(x.ctx, api.JobQuery{States: []string{jobquery.Open}}) // only advice depends on it
+	query := api.JobQuery{States: []string{jobquery.Open}, SkipBacklog: true}
+	open, _ := x.node.FindJobs(x.ctx, query) // only advice depends on it
 	for _, st := range open.Jobs {
 		if goesOn[st.Job] && st.Kind().Traits().Replicas {
 			name := render.ShortID(st.Submitter) + "/" + st.Name

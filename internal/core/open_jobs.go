@@ -66,7 +66,8 @@ func (n *Node) openJobKeys(keyring *secret.Keyring) {
 		},
 		Lookup: n.LookUpJob,
 		OpenJobs: func(ctx context.Context) (api.JobList, error) {
-			return n.Jobs.List(ctx, jobquery.Query{Filter: protocol.JobFilter{Phases: protocol.PhaseOpen}})
+			mayHaveSecrets := protocol.JobFilter{Phases: protocol.PhaseOpen, SkipBacklog: true}
+			return n.Jobs.List(ctx, jobquery.Query{Filter: mayHaveSecrets})
 		},
 	})
 }

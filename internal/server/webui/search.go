@@ -20,7 +20,8 @@ type searchView struct {
 
 // search lists the jobs of a state whose name, owner or ID contains a text. Both are optional.
 func (s *server) search(r *http.Request) (any, error) {
-	q := api.JobQuery{Limit: maxSearched, AllOpen: true, States: strings.Fields(r.URL.Query().Get("state"))}
+	q := api.JobQuery{Limit: maxSearched, AllOpen: true, SkipBacklog: true}
+	q.States = strings.Fields(r.URL.Query().Get("state"))
 	list, err := s.node.FindJobs(r.Context(), q)
 	if err != nil {
 		return nil, err

@@ -91,7 +91,7 @@ func newServer(n Node, pass *Pass) *server {
 		peers:   cached[[]api.Peer]{interval: membersInterval, query: n.Peers},
 		checkup: cached[[]api.Finding]{interval: checkupInterval, expensive: true, query: n.Checkup},
 		jobs: cached[api.JobList]{interval: jobsInterval, expensive: true, query: func(ctx context.Context) (api.JobList, error) {
-			return n.FindJobs(ctx, api.JobQuery{Limit: maxJobs, AllOpen: true})
+			return n.FindJobs(ctx, api.JobQuery{Limit: maxJobs, AllOpen: true, SkipBacklog: true})
 		}},
 		activity: cached[api.Activity]{interval: activityInterval, query: n.Activity},
 	}

@@ -119,7 +119,7 @@ func reportDrain(n *node.Node, st node.DrainStatus, err error, stderr io.Writer)
 // does that too.
 func detachJobs(ctx context.Context, n *node.Node) (failed error) {
 	// A job that is left out says what happened when the node starts again.
-	open, _ := n.FindJobs(ctx, node.JobQuery{States: []string{jobquery.Open}})
+	open, _ := n.FindJobs(ctx, node.JobQuery{States: []string{jobquery.Open}, SkipBacklog: true})
 	for _, st := range open.Jobs {
 		if !st.Uncommitted || st.Submitter != n.ID() {
 			continue

@@ -33,7 +33,7 @@ func current(j api.JobStatus, now time.Time) bool {
 func listJobs(
 	ctx context.Context, find func(context.Context, api.JobQuery) (api.JobList, error), limit int, now time.Time,
 ) (api.JobList, error) {
-	list, err := find(ctx, api.JobQuery{Limit: limit, AllOpen: true})
+	list, err := find(ctx, api.JobQuery{Limit: limit, AllOpen: true, SkipBacklog: limit > 0})
 	if err != nil || list.Older == 0 {
 		return list, err
 	}

@@ -70,7 +70,7 @@ type Snapshot struct {
 	At    time.Time       `json:"at"`
 	Nodes []api.Peer      `json:"nodes"`
 	Jobs  []api.JobStatus `json:"jobs"` // newest first
-	// Older estimates the number of ended jobs that Jobs lacks.
+	// Older estimates the number of ended jobs and waiting calls that Jobs lacks.
 	Older int `json:"older_jobs,omitempty"`
 	api.Activity
 	// Failures holds the first failed commands or items of the newest jobs that have any, by job.

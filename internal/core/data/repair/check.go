@@ -203,7 +203,7 @@ func (c *Checker) incomplete(ctx context.Context) (incomplete []api.Lack, absent
 	if err != nil {
 		return nil, nil, err
 	}
-	jobs, err := c.cfg.Jobs.IDs()
+	jobs, err := readJobs(c.cfg.Jobs, func(protocol.CID, scheduler.Item) {}) // a small job has only single blocks
 	if err != nil {
 		return nil, nil, err
 	}

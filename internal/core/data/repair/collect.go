@@ -177,7 +177,7 @@ func (c *Collector) collect(ctx context.Context, o storage.CollectOptions, job p
 		if o.Held && o.DryRun {
 			kept.IgnoredLeases = []string{replica.HeldLeasePrefix, replica.BlockLeasePrefix}
 		}
-		jobs, err := c.cfg.Jobs.IDs()
+		jobs, err := keepSmallJobs(c.cfg.Jobs, &kept)
 		if err != nil {
 			return kept, err
 		}

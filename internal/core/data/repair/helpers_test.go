@@ -167,9 +167,15 @@ func (r *region) wantCopies(when string, root protocol.CID, want int) {
 	}
 }
 
-func (r *region) Bulky() ([]protocol.CID, error) { return r.IDs() }
+func (r *region) Each(f func(protocol.CID, []scheduler.Item)) error {
+	jobs, err := r.Bulky()
+	for _, job := range jobs {
+		f(job, nil)
+	}
+	return err
+}
 
-func (r *region) IDs() ([]protocol.CID, error) {
+func (r *region) Bulky() ([]protocol.CID, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return slices.Collect(maps.Keys(r.jobs)), nil

@@ -56,6 +56,11 @@ func (l *Loop) wanted(
 		for _, c := range withoutSegments(ctx, l.cfg.Store, local.Whole) {
 			others[c] = time.Time{}
 		}
+		// The blocks of small jobs travel with their ledgers.
+		_, err = readJobs(l.cfg.Jobs, func(_ protocol.CID, item scheduler.Item) { delete(others, item.Root) })
+		if err != nil {
+			return nil, nil, err
+		}
 	}
 	now := l.cfg.Cluster.Clock.Now()
 	err = l.cfg.Store.Leases(func(held storage.Lease) error {
@@ -128,13 +133,18 @@ func (l *Loop) inventory(
 	return surveys, cached, nil
 }
 
-// Holdings counts the files and results that this node holds, and their bytes.
+// Holdings counts the files and results that this node holds, and their bytes. A small job that has ended counts as
+// one result without a size.
 func (l *Loop) Holdings(ctx context.Context) (roots int, size int64, err error) {
 	pinned, err := localPins(ctx, l.cfg)
 	if err != nil {
 		return 0, 0, err
 	}
-	jobs, err := l.cfg.Jobs.IDs()
+	jobs, err := readJobs(l.cfg.Jobs, func(_ protocol.CID, item scheduler.Item) {
+		if item.Kind == scheduler.ItemLedger {
+			roots++
+		}
+	})
 	if err != nil {
 		return 0, 0, err
 	}
@@ -147,7 +157,7 @@ func (l *Loop) Holdings(ctx context.Context) (roots int, size int64, err error) 
 			}
 		}
 	}
-	return len(seen), size, cmp.Or(err, ctx.Err())
+	return roots + len(seen), size, cmp.Or(err, ctx.Err())
 }
 
 // sizeOf returns the size of the local blocks that a copy of an item has, or 0 if it is unknown.

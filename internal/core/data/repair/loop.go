@@ -51,9 +51,10 @@ const (
 
 // Jobs is the desired state of jobs.
 type Jobs interface {
-	// IDs returns the jobs that this node has any record of.
-	IDs() ([]protocol.CID, error)
-	// Bulky leaves out of those the jobs whose ledgers contain all of their data. Worker.HandOverJobs moves them.
+	// Each calls f with each job that this node has any record of. For a small job, listed has the roots and kinds of all
+	// that it needs, and is valid during the call. For any other it is nil, and Items and Retention.Keep have the answer.
+	Each(f func(job protocol.CID, listed []scheduler.Item)) error
+	// Bulky returns those jobs, without the ones whose ledgers contain all of their data. Worker.HandOverJobs moves them.
 	Bulky() ([]protocol.CID, error)
 	// Items returns the data that a job needs, whether or not this node holds it, and the roots that
 	// the job no longer needs.

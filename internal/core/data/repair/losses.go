@@ -145,7 +145,15 @@ func (r *restorer) assess(ctx context.Context, lost []protocol.CID) (damage, err
 	if err != nil {
 		return d, err
 	}
-	jobs, err := cfg.Jobs.IDs()
+	isLost := map[protocol.CID]bool{}
+	for _, c := range lost {
+		isLost[c] = true
+	}
+	jobs, err := readJobs(cfg.Jobs, func(_ protocol.CID, item scheduler.Item) {
+		if isLost[item.Root] {
+			d.blocks[item.Root] = true
+		}
+	})
 	if err != nil {
 		return d, err
 	}
@@ -155,10 +163,6 @@ func (r *restorer) assess(ctx context.Context, lost []protocol.CID) (damage, err
 	}
 	for _, job := range jobs { // a job that has lost its manifest does not list it
 		surveys = append(surveys, &scheduler.Survey{Key: string(job), Items: []scheduler.Item{{Root: job, Kind: scheduler.ItemBlock}}})
-	}
-	isLost := map[protocol.CID]bool{}
-	for _, c := range lost {
-		isLost[c] = true
 	}
 	for _, s := range surveys {
 		for _, item := range s.Items {

@@ -20,7 +20,12 @@ func (l *Loop) MissingFrom(ctx context.Context, nodes []peer.ID) (files, jobs []
 	if err != nil {
 		return nil, nil, err
 	}
-	known, err := l.cfg.Jobs.IDs()
+	var small []*scheduler.Survey
+	known, err := readJobs(l.cfg.Jobs, func(job protocol.CID, item scheduler.Item) {
+		if item.Root == job { // the rest of a small job travels with its manifest and its ledger
+			small = append(small, &scheduler.Survey{Key: string(job), Items: []scheduler.Item{item}})
+		}
+	})
 	if err != nil {
 		return nil, nil, err
 	}
@@ -31,6 +36,7 @@ func (l *Loop) MissingFrom(ctx context.Context, nodes []peer.ID) (files, jobs []
 	for _, s := range surveys {
 		s.Items = slices.DeleteFunc(s.Items, func(item scheduler.Item) bool { return item.Job != "" && !item.Primary })
 	}
+	surveys = append(surveys, small...)
 
 	leasedFor, err := l.cfg.Replicas.Leases.JobsByRoot() // this node need not know those jobs
 	if err != nil {

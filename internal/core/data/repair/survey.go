@@ -187,10 +187,7 @@ func (l *Loop) OnlyHere(ctx context.Context) []protocol.CID {
 	for bucket := range scheduler.SegmentBuckets {
 		keys = append(keys, scheduler.SegmentKey(bucket))
 	}
-	jobs, _ := l.cfg.Jobs.IDs()
-	for _, job := range jobs {
-		keys = append(keys, string(job))
-	}
+	_ = l.cfg.Jobs.Each(func(job protocol.CID, _ []scheduler.Item) { keys = append(keys, string(job)) })
 	var surveys []*scheduler.Survey
 	for _, key := range keys {
 		items, _ := l.items(ctx, key) // what cannot be read is not held

@@ -60,6 +60,7 @@ func (c *Collector) Usage(ctx context.Context) []api.StoreUsage {
 type owners struct {
 	files, held, writes storage.Kept
 	trash               storage.Kept
+	smallJobs           storage.Kept          // see Jobs.Each
 	inTrash             map[protocol.CID]bool // the roots that only the trash keeps
 	jobs                map[protocol.CID]*storage.Kept
 }
@@ -89,7 +90,7 @@ func (c *Collector) localUsage(ctx context.Context) (api.StoreUsage, error) {
 		return api.StoreUsage{}, err
 	}
 	jobs := slices.Sorted(maps.Keys(o.jobs))
-	order := []storage.Kept{o.files, o.held}
+	order := []storage.Kept{o.files, o.held, o.smallJobs}
 	firstJob := len(order)
 	for _, id := range jobs {
 		order = append(order, *o.jobs[id])
@@ -100,7 +101,7 @@ func (c *Collector) localUsage(ctx context.Context) (api.StoreUsage, error) {
 	}
 	space := c.cfg.Store.Space()
 	u := api.StoreUsage{
-		Files: m.Owned[0], Held: m.Owned[1], Jobs: m.Scratch, Writes: m.Owned[len(order)] + m.Held, Caches: m.Unowned,
+		Files: m.Owned[0], Held: m.Owned[1], Jobs: m.Owned[2] + m.Scratch, Writes: m.Owned[len(order)] + m.Held, Caches: m.Unowned,
 		Free: space.Free, Reserve: space.Reserve,
 	}
 	u.StoredEnvs = m.Owned[len(order)+1]
@@ -137,7 +138,7 @@ func (c *Collector) owners(ctx context.Context) (*owners, error) {
 		kept := o.ofFile(root)
 		kept.Roots = append(kept.Roots, root)
 	}
-	jobs, err := c.cfg.Jobs.IDs()
+	jobs, err := keepSmallJobs(c.cfg.Jobs, &o.smallJobs)
 	if err != nil {
 		return nil, err
 	}

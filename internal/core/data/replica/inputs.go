@@ -68,12 +68,8 @@ func (j *JobInputs) Keep(job protocol.CID, m *protocol.Manifest) error {
 	return j.service.Leases.take(m.Bundle(), nil, Unix(m.InputsUntil(m.Created)), job)
 }
 
-// KeepWhole is like Keep, and fails unless this node then has the whole bundle. The lease comes first, so that no
-// collection can take a block after the check (rule R13).
-func (j *JobInputs) KeepWhole(ctx context.Context, job protocol.CID, m *protocol.Manifest) error {
-	if err := j.Keep(job, m); err != nil {
-		return err
-	}
+// CheckWhole fails unless this node has a job's whole bundle.
+func (j *JobInputs) CheckWhole(ctx context.Context, job protocol.CID, m *protocol.Manifest) error {
 	for _, root := range m.Bundle() {
 		isWhole, err := j.store.Complete(ctx, root)
 		if err != nil {

@@ -13,7 +13,6 @@ package backlog
 
 import (
 	"cmp"
-	"maps"
 	"slices"
 	"time"
 
@@ -30,6 +29,8 @@ const (
 	stallsLong = 5 * time.Second
 	// maxVisits bounds the jobs that are loaded only to be looked after.
 	maxVisits = 256
+	// A visit counts as over after visitsLong, because a job with a coordinator of an earlier release is not parked again.
+	visitsLong = 10 * time.Second
 	// reloadAfter is the delay after a failure to load a job.
 	reloadAfter = time.Minute
 )
@@ -95,16 +96,16 @@ type Backlog struct {
 	timers  entryHeap
 	after   dependencies
 
-	unranked int      // parked[:unranked] may have other leaders now
-	visits   []*entry // to be loaded, the first one first
-	visiting map[*entry]bool
+	unranked int                  // parked[:unranked] may have other leaders now
+	visits   []*entry             // to be loaded, the first one first
+	visiting map[*entry]time.Time // since when
 }
 
 // New returns the empty Backlog of node self. It ranks no job until it has members.
 func New(self peer.ID, window int) *Backlog {
 	return &Backlog{
 		entries: map[protocol.CID]*entry{}, queues: newQueues(window), leaders: newLeaders(self),
-		timers: newTimers(), after: newDependencies(), visiting: map[*entry]bool{},
+		timers: newTimers(), after: newDependencies(), visiting: map[*entry]time.Time{},
 	}
 }
 
@@ -260,7 +261,7 @@ func (b *Backlog) Report(now time.Time, id protocol.CID, need scheduler.Need) {
 	if e == nil || e.isParked {
 		return
 	}
-	if need == scheduler.NeedsTime || e.state == seated {
+	if need == scheduler.NeedsTime || e.state == seated || now.Sub(b.visiting[e]) >= visitsLong {
 		delete(b.visiting, e)
 	}
 
@@ -306,7 +307,7 @@ func (b *Backlog) Next(now time.Time, room int) (out Effects) {
 		e := b.visits[0]
 		b.visits = b.visits[1:]
 		if e.isWanted && e.state != seated {
-			b.visiting[e] = true
+			b.visiting[e] = now
 			out.Load = append(out.Load, e.id)
 			room--
 		}
@@ -351,10 +352,15 @@ func (b *Backlog) Awaited() (jobs []protocol.CID) {
 
 // Ended visits the jobs that wait for another one, if this node leads them.
 func (b *Backlog) Ended(dependency protocol.CID) {
-	for _, e := range slices.SortedFunc(maps.Keys(b.after.byDependency[dependency]), (*entry).compare) {
-		if e.group != nil && b.leaders.leads(e.group) {
-			b.visit(e)
+	var woken []*entry
+	for e := range b.after.byDependency[dependency] {
+		if !e.isWanted && e.group != nil && b.leaders.leads(e.group) {
+			woken = append(woken, e)
 		}
+	}
+	slices.SortFunc(woken, (*entry).compare)
+	for _, e := range woken {
+		b.visit(e)
 	}
 }
 

@@ -32,7 +32,8 @@ const (
 
 // Catalog is the catalog in one store.
 type Catalog struct {
-	store *storage.Store
+	store   *storage.Store
+	ledgers *ledger.Store
 
 	mu      sync.Mutex // held while rows are written, so that the fields below match the disk
 	phases  map[protocol.Phases]int
@@ -50,11 +51,11 @@ type bucket struct {
 
 // Open reads a catalog. It creates the rows first if an earlier release has written the store.
 func Open(store *storage.Store, ledgers *ledger.Store, isLocal func(region string) bool) (*Catalog, error) {
-	c := &Catalog{store: store, phases: map[protocol.Phases]int{}, buckets: map[protocol.JobBucket]*bucket{}}
+	c := &Catalog{store: store, ledgers: ledgers, phases: map[protocol.Phases]int{}, buckets: map[protocol.JobBucket]*bucket{}}
 	if err := c.Each(func(r *Row) error { c.count(r, 1); return nil }); err != nil {
 		return nil, err
 	}
-	if err := c.migrate(ledgers, isLocal); err != nil {
+	if err := c.migrate(isLocal); err != nil {
 		return nil, fmt.Errorf("cataloging the jobs of an earlier release: %w", err)
 	}
 	return c, nil
@@ -92,6 +93,7 @@ type Entry struct {
 // EntryOf returns the entry of an ended job. The caller adds what the summary does not tell.
 func EntryOf(s *ledger.Summary) Entry {
 	r := Row{JobBrief: s.State.Brief(), KeepUntil: s.KeepUntil, Copies: s.State.Wanted, Version: VersionOf(s)}
+	r.LacksResult = !s.IsWhole() && !s.Removed()
 	if r.Started.IsZero() {
 		r.Started = s.Created
 	}
@@ -223,8 +225,41 @@ func (c *Catalog) eachUnder(prefix string, f func(*Row) error) error {
 	})
 }
 
-// EachOpen is like Each for the open jobs, the newest first. It sets only the fields of lists, and Place.
-func (c *Catalog) EachOpen(f func(*Row) error) error { return c.eachListed(openPrefix, f) }
+// EachOpen is like Each for the open jobs. It sets only the fields of lists, and Place.
+func (c *Catalog) EachOpen(f func(*Row) error) error {
+	if err := c.eachListed(openList, f); err != nil {
+		return err
+	}
+	return c.eachListed(backlogList, f)
+}
+
+// EachJob calls f once with every job that has records on disk. The row is nil if the job is marked as changed, and is
+// otherwise as for Each.
+func (c *Catalog) EachJob(f func(protocol.CID, *Row)) error {
+	// A row and a mark replace each other, so nothing may be stored until the scan of the rows has its snapshot.
+	c.mu.Lock()
+	unlock := sync.OnceFunc(c.mu.Unlock)
+	defer unlock()
+
+	changed, err := c.ledgers.Changed()
+	if err != nil {
+		return err
+	}
+	slices.Sort(changed)
+	err = c.Each(func(r *Row) error {
+		unlock()
+		if _, isChanged := slices.BinarySearch(changed, r.Job); !isChanged {
+			f(r.Job, r)
+		}
+		return nil
+	})
+	unlock()
+
+	for _, job := range changed {
+		f(job, nil)
+	}
+	return err
+}
 
 // Expired returns the jobs that were to be kept only until before the given time, each with its own time. It reads
 // only the buckets that have some.

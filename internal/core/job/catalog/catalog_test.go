@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"errors"
 	"fmt"
 	"log/slog"
 	"maps"
@@ -11,6 +12,7 @@ import (
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
+	"golang.org/x/sync/errgroup"
 
 	"github.com/meshnode/meshnode/internal/core/job/ledger"
 	"github.com/meshnode/meshnode/protocol"
@@ -53,12 +55,14 @@ func drawRow(rng *rand.Rand, i int) Row {
 	if r.Phase != protocol.PhaseOpen {
 		r.Version[0] = byte(1 + rng.IntN(2))
 		r.Removed = rng.IntN(5) == 0
+		r.LacksResult = rng.IntN(5) == 0
 	}
 	return r
 }
 
 func drawQuery(rng *rand.Rand) *protocol.JobList {
-	q := &protocol.JobList{Limit: rng.IntN(30), From: rng.IntN(3), Filter: &protocol.JobFilter{Phases: protocol.Phases(rng.IntN(4))}}
+	q := &protocol.JobList{Limit: rng.IntN(30), From: rng.IntN(3), Filter: &protocol.JobFilter{Phases: protocol.Phases(rng.IntN(12))}}
+	q.Filter.SkipBacklog = rng.IntN(3) == 0
 	if rng.IntN(2) == 0 {
 		q.After = new(drawRow(rng, 0).Cursor())
 	}
@@ -114,7 +118,9 @@ func checkPage(t *testing.T, c *Catalog, model map[protocol.CID]Row, loaded prot
 	t.Helper()
 	all := []protocol.JobBrief{loaded}
 	for _, r := range model {
-		all = append(all, r.JobBrief)
+		if isBacklog := r.Phase == protocol.PhaseOpen && r.IsSelfContained; !isBacklog || !q.Filter.SkipBacklog {
+			all = append(all, r.JobBrief)
+		}
 	}
 	want, wantMore := PageOf(all, q)
 	got, more, err := c.Page([]protocol.JobBrief{loaded}, q)
@@ -173,6 +179,49 @@ func TestMigrationCanBeRepeated(t *testing.T) {
 			t.Errorf("the jobs to load are %v, %v; want those without a summary", changed, err)
 		}
 		must(t, store.DeleteMeta(completeKey)) // as if the node had been killed
+	}
+}
+
+// A collection would delete the blocks of a job that EachJob misses.
+func TestEachJobMissesNoJobThatIsRetractedMeanwhile(t *testing.T) {
+	const jobs = 20
+	store, ledgers := newStore(t)
+	c, rng := open(t, store, ledgers), rand.New(rand.NewPCG(1, 1))
+	for i := range jobs {
+		must(t, c.Put(Entry{Row: drawRow(rng, i)}))
+	}
+
+	var writer errgroup.Group
+	writer.Go(func() (err error) {
+		for i := 0; i < 2000 && err == nil; i++ {
+			r := drawRow(rng, i%jobs)
+			err = errors.Join(c.Retract(r.Job, r.KeepUntil), c.Put(Entry{Row: r}))
+		}
+		return err
+	})
+	for range 200 {
+		var seen []protocol.CID
+		must(t, c.EachJob(func(job protocol.CID, _ *Row) { seen = append(seen, job) }))
+		if len(seen) != jobs || len(slices.Compact(slices.Sorted(slices.Values(seen)))) != jobs {
+			t.Errorf("got %d jobs, want each of %d once", len(seen), jobs)
+			break
+		}
+	}
+	must(t, writer.Wait())
+}
+
+func TestJobWithoutItsResultChangesTheSums(t *testing.T) {
+	store, ledgers := newStore(t)
+	c := open(t, store, ledgers)
+	c.SetMembers(Members{Self: "a", Live: []peer.ID{"a", "b"}})
+	s := &ledger.Summary{State: protocol.JobState{Job: jobID(1), State: protocol.StateFinal, Wanted: 3}, End: protocol.Final, KeepUntil: epoch}
+	must(t, c.Put(EntryOf(s)))
+	without := allSums(t, c)
+
+	s.Outcome = &ledger.Outcome{}
+	must(t, c.Put(EntryOf(s)))
+	if reflect.DeepEqual(without, allSums(t, c)) {
+		t.Error("a node that only knows of the result would count as a copy")
 	}
 }
 

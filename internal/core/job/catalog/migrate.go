@@ -4,6 +4,7 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/core/job/ledger"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage"
@@ -18,11 +19,11 @@ const (
 
 // migrate gives a row to each job that an earlier release has summarized, and marks its other jobs as changed. It
 // deletes nothing, so after an interruption it simply starts again. The data of these jobs stays with repair.
-func (c *Catalog) migrate(ledgers *ledger.Store, isLocal func(region string) bool) error {
+func (c *Catalog) migrate(isLocal func(region string) bool) error {
 	if _, err := c.store.GetMeta(completeKey); !errors.Is(err, storage.ErrNotFound) {
 		return err
 	}
-	jobs, err := ledgers.Jobs()
+	jobs, err := c.ledgers.Jobs()
 	if err != nil {
 		return err
 	}
@@ -32,7 +33,9 @@ func (c *Catalog) migrate(ledgers *ledger.Store, isLocal func(region string) boo
 		for _, job := range batch {
 			c.describeEarlier(&u, job, isLocal)
 		}
-		if err := c.apply(u); err != nil {
+		if err := c.apply(u); errors.Is(err, storage.ErrFull) {
+			return cause.WithHint(err, "nothing is lost; free 1 kB of the disk for each job, and start the node again")
+		} else if err != nil {
 			return err
 		}
 	}

@@ -21,9 +21,9 @@ func (c *Catalog) Page(loaded []protocol.JobBrief, q *protocol.JobList) (page []
 	for i := range loaded {
 		isLoaded[loaded[i].Job] = true
 	}
-	stored := func(prefix string) iter.Seq[protocol.JobBrief] {
+	stored := func(l list) iter.Seq[protocol.JobBrief] {
 		return func(yield func(protocol.JobBrief) bool) {
-			failure := c.eachListed(prefix, func(r *Row) error {
+			failure := c.eachListed(l, func(r *Row) error {
 				if filter.Matches(&r.JobBrief) && !isLoaded[r.Job] && !yield(r.JobBrief) {
 					return errEnough
 				}
@@ -37,11 +37,8 @@ func (c *Catalog) Page(loaded []protocol.JobBrief, q *protocol.JobList) (page []
 
 	selected := selectSorted(loaded, filter)
 	jobs := slices.Values(selected)
-	if filter.Phases == 0 || filter.Phases&protocol.PhaseOpen != 0 {
-		jobs = merge(stored(openPrefix), jobs)
-	}
-	if filter.Phases != protocol.PhaseOpen {
-		jobs = merge(stored(endedPrefix), jobs)
+	for _, l := range listsFor(filter) {
+		jobs = merge(stored(l), jobs)
 	}
 
 	total := unknownTotal
@@ -52,6 +49,14 @@ func (c *Catalog) Page(loaded []protocol.JobBrief, q *protocol.JobList) (page []
 	return page, more, err
 }
 
+// listsFor returns the lists in which a filter may select jobs. The longest come last.
+func listsFor(filter *protocol.JobFilter) []list {
+	return slices.DeleteFunc([]list{openList, endedList, backlogList, succeededList}, func(l list) bool {
+		lacksPhases := filter.Phases != 0 && filter.Phases&l.phases == 0
+		return lacksPhases || filter.SkipBacklog && l == backlogList
+	})
+}
+
 // PageOf is like Catalog.Page for the given jobs alone.
 func PageOf(jobs []protocol.JobBrief, q *protocol.JobList) (page []protocol.JobBrief, more int) {
 	return cut(slices.Values(selectSorted(jobs, q.Selection())), unknownTotal, q)
@@ -60,11 +65,11 @@ func PageOf(jobs []protocol.JobBrief, q *protocol.JobList) (page []protocol.JobB
 // errEnough ends a scan early.
 var errEnough = errors.New("the reader needs no more rows")
 
-func (c *Catalog) eachListed(prefix string, f func(*Row) error) error {
+func (c *Catalog) eachListed(l list, f func(*Row) error) error {
 	var r Row
-	return c.store.ListMeta(prefix, func(key string, value []byte) (err error) {
+	return c.store.ListMeta(l.prefix, func(key string, value []byte) (err error) {
 		var isValid bool
-		if r, isValid = decodeListRow(key[len(prefix):], value); isValid {
+		if r, isValid = decodeListRow(key[len(l.prefix):], value); isValid {
 			err = f(&r)
 		}
 		return err

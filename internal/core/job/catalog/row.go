@@ -22,6 +22,8 @@ type Row struct {
 	// IsSelfContained means that the job needs only its manifest, its ledger and a table of empty splits, all of which
 	// fit in one message. The data of any other job is left to repair.
 	IsSelfContained bool
+	// LacksResult means that this node knows of the job's result, but does not have the receipts that lead to it.
+	LacksResult bool
 	// Roots are all that the job needs on this node until it expires, besides its manifest. They are known only for a
 	// self-contained job without inputs, and are otherwise nil.
 	Roots []protocol.CID
@@ -34,10 +36,21 @@ type Row struct {
 //
 //	bucketPrefix, bucket (4 bytes), ID:  phase, flags, copies, started, keep until, version, roots...
 //	list prefix, ^started, ID:           phase, flags, finished, name, submitter, retry of, place
-const (
-	bucketPrefix = "bucket/"
-	openPrefix   = "list/open/"
-	endedPrefix  = "list/ended/"
+const bucketPrefix = "bucket/"
+
+// list holds the rows of some phases in the order of their starts.
+type list struct {
+	prefix string
+	phases protocol.Phases
+}
+
+// Each row is in one list. The two kinds of rows that come in millions have their own, so that a search for the others
+// need not read them.
+var (
+	backlogList   = list{"list/backlog/", protocol.PhaseOpen} // see protocol.JobFilter.SkipBacklog
+	openList      = list{"list/open/", protocol.PhaseOpen}
+	succeededList = list{"list/succeeded/", protocol.PhaseSucceeded}
+	endedList     = list{"list/ended/", protocol.PhaseFlawed | protocol.PhaseFailed | protocol.PhaseCancelled}
 )
 
 // The flags of a stored row.
@@ -45,6 +58,7 @@ const (
 	flagRemoved = 1 << iota
 	flagRemote
 	flagSelfContained
+	flagLacksResult
 )
 
 const (
@@ -65,13 +79,22 @@ func prefixOf(b protocol.JobBucket) string {
 
 func (r *Row) bucketKey() string { return prefixOf(r.Bucket()) + string(r.Job) }
 
+func (r *Row) list() list {
+	switch {
+	case r.Phase == protocol.PhaseOpen && r.IsSelfContained:
+		return backlogList
+	case r.Phase == protocol.PhaseOpen:
+		return openList
+	case r.Phase == protocol.PhaseSucceeded:
+		return succeededList
+	}
+	return endedList
+}
+
 // listKey sorts as protocol.JobCursor does.
 func (r *Row) listKey() string {
-	prefix := endedPrefix
-	if r.Phase == protocol.PhaseOpen {
-		prefix = openPrefix
-	}
-	return string(binary.BigEndian.AppendUint64([]byte(prefix), newestFirst(uint64(r.Cursor().Started)))) + string(r.Job)
+	started := newestFirst(uint64(r.Cursor().Started))
+	return string(binary.BigEndian.AppendUint64([]byte(r.list().prefix), started)) + string(r.Job)
 }
 
 // newestFirst converts between a signed time and a number that sorts in the opposite order. It is its own inverse.
@@ -87,6 +110,9 @@ func (r *Row) flags() (flags byte) {
 	if r.IsSelfContained {
 		flags |= flagSelfContained
 	}
+	if r.LacksResult {
+		flags |= flagLacksResult
+	}
 	return flags
 }
 
@@ -94,6 +120,7 @@ func (r *Row) setFlags(flags byte) {
 	r.Removed = flags&flagRemoved != 0
 	r.IsRemote = flags&flagRemote != 0
 	r.IsSelfContained = flags&flagSelfContained != 0
+	r.LacksResult = flags&flagLacksResult != 0
 }
 
 // records returns both stored forms of the row.

@@ -77,7 +77,11 @@ func (s *Sums) count(m *Members, r *Row, n int) {
 		s.Alone += n
 	}
 
-	hash := sha256.Sum256(append([]byte(r.Job), r.Version[:]...))
+	described := append([]byte(r.Job), r.Version[:]...)
+	if r.LacksResult {
+		described = append(described, flagLacksResult)
+	}
+	hash := sha256.Sum256(described)
 	for _, id := range holders {
 		if id == m.Self {
 			continue

@@ -58,6 +58,7 @@ type Client struct {
 	lister *lister
 
 	lastFinal atomic.Pointer[finalJob]
+	waiters   atomic.Int64 // the calls of Wait in progress
 }
 
 // New returns a Client, and registers the handlers for other nodes' status and list queries.

@@ -42,6 +42,9 @@ func (c *Client) ListWithRemoved(ctx context.Context, q jobquery.Query) (list ap
 		open := q
 		open.Limit = 0
 		open.Filter.Phases = protocol.PhaseOpen
+		if q.SkipBacklog || list.Cut { // a backlog would only fill another list
+			open.Filter.SkipBacklog = true
+		}
 		for _, st := range c.lister.find(ctx, open, &list).found {
 			newest.found.add(st)
 		}

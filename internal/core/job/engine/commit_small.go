@@ -77,9 +77,12 @@ func (e *Engine) acceptSmall(ctx context.Context, from peer.ID, q *protocol.Comm
 	if err != nil {
 		return err
 	}
-	if err := e.Replicas.JobInputs.KeepWhole(ctx, q.Job, m); err != nil {
+	release, err := e.keepBundle(ctx, q.Job, m)
+	if err != nil {
 		return err
 	}
+	defer release()
+
 	if e.manifest(q.Job) == nil { // which saves record from decoding the manifest again
 		if err := e.load(q.Job, m, e.id, forMessage); err != nil {
 			return err
@@ -91,4 +94,21 @@ func (e *Engine) acceptSmall(ctx context.Context, from peer.ID, q *protocol.Comm
 		return err
 	}
 	return e.committer.record(ctx, q.Job, protocol.Committed, func(now time.Time, j *job) { e.loop.add(now, j, b) })
+}
+
+// keepBundle fails unless this node has a job's whole bundle, and keeps that at least until release is called. The
+// ledger of a job without inputs keeps its table afterward, so such a job needs no lease.
+func (e *Engine) keepBundle(ctx context.Context, job protocol.CID, m *protocol.Manifest) (release func(), err error) {
+	release = e.Store.Guard(m.Bundle()) // first, so that no collection can take a block after the check (rule R13)
+	if !hasNoInputs(m) {
+		err = e.Replicas.JobInputs.Keep(job, m)
+	}
+	if err == nil {
+		err = e.Replicas.JobInputs.CheckWhole(ctx, job, m)
+	}
+	if err != nil {
+		release()
+		return nil, err
+	}
+	return release, nil
 }

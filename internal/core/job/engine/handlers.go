@@ -38,7 +38,7 @@ func (e *Engine) register(w *rpc.Wire) {
 			copies, err = e.committer.commit(ctx, q.Manifest, q.InputCopies)
 		}
 		answer := &protocol.SubmitAnswer{Answerer: e.Replicas.Room(), Copies: copies, Pause: time.Duration(e.loop.pause.Load())}
-		answer.Full = errors.As(err, new(fullError))
+		answer.AtLimit = errors.As(err, new(fullError))
 		if errors.Is(err, api.ErrNoCapableNode) {
 			answer.NoCapableNode = true
 			answer.Unmet = &protocol.Unmet{Lacks: protocol.LacksOf(err)}

@@ -16,31 +16,38 @@ import (
 
 // This file has the engine's part in the comparison of catalogs; see package reconcile.
 
-// Compare compares a peer's versions of jobs with this node's. It loads no job.
+// Compare compares a peer's versions of jobs with this node's. It loads no job. A job whose end this node knows, but not
+// its result, counts as unknown, because the node is no copy of it.
 func (e *Engine) Compare(ctx context.Context, theirs []protocol.JobVersion) (*protocol.Comparison, error) {
-	own := make(map[protocol.CID]protocol.Digest, len(theirs))
+	type copyOfJob struct {
+		version     protocol.Digest
+		lacksResult bool
+	}
+	inLoop := make(map[protocol.CID]copyOfJob, len(theirs))
 	err := e.do(ctx, func(time.Time) {
 		for _, v := range theirs {
 			if j := e.loop.jobs[v.Job]; j != nil && j.ended {
-				own[v.Job] = j.coordinator.Ending().Version()
+				inLoop[v.Job] = copyOfJob{j.coordinator.Ending().Version(), j.lacksResult()}
 			} else if j != nil || e.loop.parking.IsParked(v.Job) {
-				own[v.Job] = protocol.Digest{}
+				inLoop[v.Job] = copyOfJob{}
 			}
 		}
 	})
 
 	c := &protocol.Comparison{}
 	for _, v := range theirs {
-		version, known := own[v.Job]
+		own, known := inLoop[v.Job]
 		if !known {
 			if s := e.catalog.Summary(v.Job); s != nil {
-				version, known = catalog.VersionOf(s), true
+				row := catalog.EntryOf(s).Row
+				own, known = copyOfJob{row.Version, row.LacksResult}, true
 			}
 		}
-		if !known {
-			c.Unknown = append(c.Unknown, v.Job)
-		} else if version != v.Digest {
+		switch {
+		case known && own.version != v.Digest:
 			c.Different = append(c.Different, v.Job)
+		case !known || own.lacksResult:
+			c.Unknown = append(c.Unknown, v.Job)
 		}
 	}
 	return c, err

@@ -51,16 +51,28 @@ func (hb *heartbeater) sendAll(now time.Time) {
 	}
 	hb.addPreparations(now, out)
 	hb.addCoordinated(now, out)
-	if parking := &hb.loop.parking; !parking.isWaking(now) {
-		for _, id := range parking.Followers(parking.at) {
-			out.to(id).Vouches = true
-		}
-	}
+	hb.addVouches(now, out)
 	for id, h := range out {
 		h.Boot = hb.Cluster.Boot()
 		h.Clock = hb.Cluster.Clock.Local()
 		hb.lists.shorten(now, id, &h.Ping)
 		hb.loop.send(id, &h.Ping)
+	}
+}
+
+// addVouches tells the coordinators that rank after this node that it leads all the jobs that it should, loaded or not.
+// A node with a full disk may have refused some of those, so it leaves it to the others to take over what it does not list.
+func (hb *heartbeater) addVouches(now time.Time, out pingRound) {
+	parking := &hb.loop.parking
+	followers := parking.Followers(parking.at)
+	if len(followers) == 0 || parking.isWaking(now) {
+		return
+	}
+	if hb.loop.writer.unwritten || hb.Store.Room() != nil {
+		return
+	}
+	for _, id := range followers {
+		out.to(id).Vouches = true
 	}
 }
 

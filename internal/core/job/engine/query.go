@@ -189,36 +189,26 @@ func (e *Engine) Home(id protocol.CID) (region string, known bool) {
 	return "", false
 }
 
-// IDs returns the jobs that this node has any record of.
-func (e *Engine) IDs() ([]protocol.CID, error) {
-	var ids []protocol.CID
+// EachJob calls f once with each job that this node has any record of. The row is nil unless it is current, and is
+// valid only during the call.
+func (e *Engine) EachJob(f func(protocol.CID, *catalog.Row)) error {
+	loaded := map[protocol.CID]bool{}
 	for id := range e.manifests.Range {
-		ids = append(ids, id.(protocol.CID))
+		loaded[id.(protocol.CID)] = true
 	}
-	onDisk, err := e.Ledgers.Jobs()
-	if err != nil {
-		return nil, fmt.Errorf("listing the jobs on disk: %w", err)
-	}
-	return slices.Compact(slices.Sorted(slices.Values(append(ids, onDisk...)))), nil
-}
-
-// Bulky returns the jobs whose data is left to repair; see catalog.Row.IsSelfContained. It includes all that have no
-// current row.
-func (e *Engine) Bulky() ([]protocol.CID, error) {
-	ids, err := e.Ledgers.Changed()
-	if err != nil {
-		return nil, fmt.Errorf("listing the jobs on disk: %w", err)
-	}
-	for id := range e.manifests.Range {
-		ids = append(ids, id.(protocol.CID))
-	}
-	err = e.catalog.Each(func(r *catalog.Row) error {
-		if !r.IsSelfContained {
-			ids = append(ids, r.Job)
+	err := e.catalog.EachJob(func(id protocol.CID, r *catalog.Row) {
+		if !loaded[id] {
+			f(id, r)
 		}
-		return nil
 	})
-	return slices.Compact(slices.Sorted(slices.Values(ids))), err
+	if err != nil {
+		return fmt.Errorf("listing the jobs on disk: %w", err)
+	}
+
+	for id := range loaded {
+		f(id, nil)
+	}
+	return nil
 }
 
 // List returns the page that q asks for, and the number of jobs that follow it. It searches the catalog
@@ -321,10 +311,16 @@ func (e *Engine) BusySlots(ctx context.Context) (slots int) {
 	return slots
 }
 
-// Results returns the roots of the results of ended jobs.
+// Results returns the roots of the results of ended jobs, except those that their coordinators hold in receipts.
 func (e *Engine) Results(ctx context.Context) (roots []protocol.CID) {
-	ids, _ := e.IDs() // results that are not advertised are still found
-	for _, id := range ids {
+	var jobs []protocol.CID
+	_ = e.EachJob(func(id protocol.CID, r *catalog.Row) { // results that are not advertised are still found
+		if r == nil || !r.IsSelfContained {
+			jobs = append(jobs, id)
+		}
+	})
+
+	for _, id := range jobs {
 		if s := e.Summary(ctx, id); s != nil && s.End == protocol.Final && !s.Removed() {
 			roots = append(roots, s.State.Root)
 		}

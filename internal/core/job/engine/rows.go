@@ -37,7 +37,7 @@ func (j *job) noteResults(receipts []ledger.Receipt) {
 // isSelfContained implements catalog.Row.IsSelfContained.
 func (j *job) isSelfContained() bool {
 	m, end := j.plan.Manifest, j.plan.Ended()
-	keepsMore := m.Record.Defined() || m.Policy.Memo || m.Traits().Scripts
+	keepsMore := m.Record.Defined() || m.Policy.Memo || m.Traits().Scripts || m.Secrets != nil
 	if keepsMore || j.hasLogs || j.hasOtherData {
 		return false
 	}
@@ -45,8 +45,28 @@ func (j *job) isSelfContained() bool {
 	if slices.ContainsFunc(j.results, func(result protocol.CID) bool { return !isInline[result] }) {
 		return false
 	}
-	needsNoInputs := end != nil && end.Kind == protocol.Final && !end.Voidable() && j.outcome() != nil
-	return j.hasNoInputs || needsNoInputs
+	switch {
+	case !j.fitsOneMessage():
+		return false
+	case end == nil:
+		return j.hasNoInputs && len(j.results) == 0
+	case end.Kind != protocol.Final:
+		return j.hasNoInputs
+	}
+	return j.outcome() != nil && (j.hasNoInputs || !end.Voidable())
+}
+
+// fitsOneMessage reports whether Engine.Pack can return the job.
+func (j *job) fitsOneMessage() bool {
+	const roomForTable = 16 << 10 // and for the manifest's signature
+	hasShortLedger := j.plan.Ledger.Len() <= protocol.MaxReceiptBatch
+	return hasShortLedger && len(protocol.Encode(j.plan.Manifest)) <= protocol.MaxSent-roomForTable
+}
+
+// lacksResult reports whether a job has a result that this node's receipts do not describe.
+func (j *job) lacksResult() bool {
+	isRemoved := j.plan.Ledger.Fact(protocol.Removed) != nil
+	return j.ended && j.plan.Ended().Kind == protocol.Final && !isRemoved && j.outcome() == nil
 }
 
 // row returns the row of an open job, without its place.

@@ -43,6 +43,11 @@ var states = []state{
 	{"replaced", protocol.PhaseCancelled, func(st *api.JobStatus) bool { return st.Cause == protocol.CauseReplaced }},
 }
 
+// isOfBacklog reports whether a call that waits on disk can have a state.
+func isOfBacklog(s state) bool {
+	return slices.Contains([]string{Open, "pending", "waiting", "scheduled"}, s.word)
+}
+
 // hasFailed includes a schedule with a failed run, because a schedule usually stays open until it is canceled.
 func hasFailed(st *api.JobStatus) bool {
 	if st.State == protocol.StateFailed {
@@ -95,7 +100,9 @@ type Query struct {
 	Filter  protocol.JobFilter
 	Limit   int
 	AllOpen bool
-	Person  string // the node that lists turns it into Filter.Submitters
+	// SkipBacklog applies to the jobs that AllOpen adds. Filter.SkipBacklog applies to all.
+	SkipBacklog bool
+	Person      string // the node that lists turns it into Filter.Submitters
 
 	states []state // a job must have one of them, if there are any
 }
@@ -118,6 +125,11 @@ func Parse(in api.JobQuery) (Query, error) {
 		q.states = append(q.states, s)
 		q.Filter.Phases |= s.phases
 	}
+
+	q.SkipBacklog = in.SkipBacklog
+	selectsBacklog := len(q.states) == 0 || slices.ContainsFunc(q.states, isOfBacklog)
+	skipsOpenJobs := !selectsBacklog && q.Filter.Phases&protocol.PhaseOpen != 0
+	q.Filter.SkipBacklog = skipsOpenJobs || in.SkipBacklog && in.Limit == 0
 	return q, nil
 }
 

@@ -25,7 +25,9 @@ const (
 type courier struct {
 	cfg         *Config
 	peer        peer.ID
-	isCataloged bool // the peer has protocol.FeatureBacklog, as of the last call of hasCatalog
+	isCataloged bool  // the peer has protocol.FeatureBacklog, as of the last call of hasCatalog
+	isLeaving   bool  // this node will not be there to announce its loaded jobs
+	full        error // the peer's refusal for lack of space, during the last call of deliver
 }
 
 // hasCatalog finds out whether the peer has protocol.FeatureBacklog.
@@ -51,6 +53,7 @@ func (c *courier) askSums(ctx context.Context, buckets []protocol.JobBucket) ([]
 // deliver makes the peer agree on some jobs. It returns those on which the peer differed at first, and those on which it
 // still may.
 func (c *courier) deliver(ctx context.Context, rows []catalog.Row) (differed, disputed []catalog.Row, err error) {
+	c.full = nil
 	now := c.cfg.Cluster.Clock.Now()
 	rows = slices.DeleteFunc(rows, func(r catalog.Row) bool { return now.After(r.KeepUntil) }) // no node accepts them
 	for some := range slices.Chunk(rows, protocol.MaxEndedJobs) {
@@ -62,7 +65,10 @@ func (c *courier) deliver(ctx context.Context, rows []catalog.Row) (differed, di
 
 		unknown = slices.DeleteFunc(unknown, isLeftToRepair)
 		for batch := range slices.Chunk(slices.Concat(different, unknown), protocol.MaxHandedJobs) {
-			rest, err := c.resolve(ctx, c.withoutLoaded(ctx, batch))
+			if !c.isLeaving {
+				batch = c.withoutLoaded(ctx, batch)
+			}
+			rest, err := c.resolve(ctx, batch)
 			if err != nil {
 				return nil, nil, err
 			}
@@ -119,9 +125,9 @@ func (c *courier) compare(ctx context.Context, rows []catalog.Row) (different, u
 	return different, among(rows, a.Compared.Unknown), nil
 }
 
-// resolve hands over a few jobs on which the peer differs. If that does not suffice, because the peer knows more or the
-// ledger is long, it starts an exchange, and returns the job.
-func (c *courier) resolve(ctx context.Context, rows []catalog.Row) (exchanged []catalog.Row, err error) {
+// resolve hands over a few jobs on which the peer differs, and returns those for which that does not suffice. Either the
+// peer is full, or it knows more or the ledger is long, in which case resolve starts an exchange.
+func (c *courier) resolve(ctx context.Context, rows []catalog.Row) (disputed []catalog.Row, err error) {
 	if c.isCataloged {
 		if err := c.handOver(ctx, rows); err != nil {
 			return nil, err
@@ -129,6 +135,9 @@ func (c *courier) resolve(ctx context.Context, rows []catalog.Row) (exchanged []
 		different, unknown, err := c.compare(ctx, rows)
 		if err != nil {
 			return nil, err
+		}
+		if c.full != nil { // it may still know of ends
+			disputed, unknown = unknown, nil
 		}
 		rows = slices.Concat(different, unknown)
 	}
@@ -139,12 +148,15 @@ func (c *courier) resolve(ctx context.Context, rows []catalog.Row) (exchanged []
 	if len(rows) > 0 {
 		lifetime.Sleep(ctx, exchangeRest)
 	}
-	return rows, ctx.Err()
+	return append(disputed, rows...), ctx.Err()
 }
 
 func (c *courier) handOver(ctx context.Context, rows []catalog.Row) error {
 	q, size := &protocol.HandJobs{}, 0
 	for i, r := range rows {
+		if c.full != nil {
+			break
+		}
 		if job, fits := c.cfg.Jobs.Pack(ctx, r.Job); fits {
 			q.Jobs = append(q.Jobs, job)
 			size += len(protocol.Encode(job))
@@ -153,7 +165,10 @@ func (c *courier) handOver(ctx context.Context, rows []catalog.Row) error {
 		if !isFull || len(q.Jobs) == 0 {
 			continue
 		}
-		if _, err := rpc.Ask(ctx, c.cfg.Cluster.Wire, c.peer, protocol.HandJobsCall, q, rpc.HoldWait); err != nil {
+		answer, err := rpc.Ask(ctx, c.cfg.Cluster.Wire, c.peer, protocol.HandJobsCall, q, rpc.HoldWait)
+		if err != nil && rpc.ReplyOf(answer).Full {
+			c.full = err
+		} else if err != nil {
 			return err
 		}
 		q, size = &protocol.HandJobs{}, 0

@@ -111,7 +111,7 @@ func (d *departure) deliver(ctx context.Context, rows []catalog.Row) (stranded i
 
 // deliverTo returns the jobs that a node has not taken.
 func (d *departure) deliverTo(ctx context.Context, id peer.ID, rows []catalog.Row) []catalog.Row {
-	c := &courier{cfg: d.cfg, peer: id}
+	c := &courier{cfg: d.cfg, peer: id, isLeaving: true}
 	for try := 0; try < leaveTries && len(rows) > 0 && d.failed[id] == nil; try++ {
 		lifetime.Sleep(ctx, exchangeRest*time.Duration(try))
 		c.hasCatalog(ctx)
@@ -121,6 +121,7 @@ func (d *departure) deliverTo(ctx context.Context, id peer.ID, rows []catalog.Ro
 			break
 		}
 		rows = d.current(disputed)
+		d.failed[id] = c.full
 	}
 	return rows
 }

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/meshnode/meshnode/internal/core/data/replica"
+	"github.com/meshnode/meshnode/internal/core/job/catalog"
 	"github.com/meshnode/meshnode/internal/core/job/ledger"
 	"github.com/meshnode/meshnode/internal/core/net/cluster"
 	"github.com/meshnode/meshnode/internal/core/net/mesh/view"
@@ -23,8 +24,7 @@ import (
 
 // Engine gives access to the jobs of a node; see engine.Engine.
 type Engine interface {
-	IDs() ([]protocol.CID, error)
-	Bulky() ([]protocol.CID, error)
+	EachJob(func(protocol.CID, *catalog.Row)) error
 	Summary(ctx context.Context, job protocol.CID) *ledger.Summary
 	SyncLedger(ctx context.Context, job protocol.CID)
 	ApplyRemoval(ctx context.Context, job protocol.CID, fact protocol.Signed) error
@@ -298,7 +298,7 @@ func isFreed(s *ledger.Summary) bool { return s != nil && s.State.Freed }
 // Release implements repair.Retention (rules R3 and R4).
 func (p *Policy) Release(ctx context.Context) {
 	leasing, _ := p.Replicas.Leases.Jobs() // the collection that follows reports these errors
-	jobs, _ := p.IDs()
+	jobs, _ := p.jobsExcept(listsNeeds)
 	p.releaseAmong(ctx, jobs, leasing)
 }
 
@@ -429,7 +429,7 @@ func (p *Policy) mayReleaseAlone(ctx context.Context, m *protocol.Manifest, s *l
 // treated as a user's file.
 func (p *Policy) MarkIntermediate(ctx context.Context, intermediate map[protocol.CID]bool) {
 	var visible []protocol.CID
-	jobs, _ := p.IDs()
+	jobs, _ := p.jobsExcept(func(*catalog.Row) bool { return false })
 	for _, job := range jobs {
 		records, _ := p.Ledgers.Read(ctx, job)
 		for _, r := range records.Receipts {

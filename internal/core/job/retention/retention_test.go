@@ -26,8 +26,6 @@ type fakeEngine struct {
 
 func (e fakeEngine) Summary(context.Context, protocol.CID) *ledger.Summary { return e.summary }
 
-func (e fakeEngine) Bulky() ([]protocol.CID, error) { return e.IDs() }
-
 // scenario is the state of a job that reads "input" and "splits", maps them to "shuffled" with a
 // "log", reduces that to a "part", and links the parts with a "join".
 type scenario struct {

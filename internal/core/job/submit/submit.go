@@ -216,7 +216,7 @@ func commit(ctx context.Context, c *cluster.Cluster, replicas *replica.Service, 
 	err = c.Wire.Drive(ctx, rpc.Hedged{Hedge: h}, func(ctx context.Context, a scheduler.Ask) (scheduler.Reply, error) {
 		mayHaveAccepted.Add(1)
 		answer, err := rpc.Ask(ctx, c.Wire, a.To, protocol.SubmitCall, q, rpc.HoldWait)
-		if answer != nil && answer.Full {
+		if answer != nil && answer.AtLimit {
 			full.Store(&fullError{answer.Error})
 			mayHaveAccepted.Add(-1)
 		}

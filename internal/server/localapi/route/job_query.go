@@ -12,20 +12,21 @@ import (
 
 // JobQuery is an api.JobQuery in a URL. A node of an earlier release knows at most the limit.
 type JobQuery struct {
-	N          int    `url:"limit"`
-	AllOpen    bool   `url:"all_open"`
-	Name       string `url:"name"`
-	Submitter  string `url:"submitter"`
-	Person     string `url:"person"`
-	States     string `url:"state"` // separated by commas
-	Since      string `url:"since"` // RFC 3339
-	SkipActors bool   `url:"skip_actors"`
+	N           int    `url:"limit"`
+	AllOpen     bool   `url:"all_open"`
+	Name        string `url:"name"`
+	Submitter   string `url:"submitter"`
+	Person      string `url:"person"`
+	States      string `url:"state"` // separated by commas
+	Since       string `url:"since"` // RFC 3339
+	SkipActors  bool   `url:"skip_actors"`
+	SkipBacklog bool   `url:"skip_backlog"`
 }
 
 // EncodeJobQuery returns the request for a query.
 func EncodeJobQuery(q api.JobQuery) JobQuery {
 	out := JobQuery{
-		N: q.Limit, AllOpen: q.AllOpen, SkipActors: !q.CheckActors,
+		N: q.Limit, AllOpen: q.AllOpen, SkipActors: !q.CheckActors, SkipBacklog: q.SkipBacklog,
 		Name: q.Name, Submitter: q.Submitter.String(), Person: q.Person, States: strings.Join(q.States, ","),
 	}
 	if !q.Since.IsZero() {
@@ -36,7 +37,10 @@ func EncodeJobQuery(q api.JobQuery) JobQuery {
 
 // Decode reverses EncodeJobQuery. It fails with api.ErrInput.
 func (q JobQuery) Decode() (out api.JobQuery, err error) {
-	out = api.JobQuery{Limit: q.N, AllOpen: q.AllOpen, CheckActors: !q.SkipActors, Name: q.Name, Person: q.Person}
+	out = api.JobQuery{
+		Limit: q.N, AllOpen: q.AllOpen, CheckActors: !q.SkipActors, SkipBacklog: q.SkipBacklog,
+		Name: q.Name, Person: q.Person,
+	}
 	if q.States != "" {
 		out.States = strings.Split(q.States, ",")
 	}
