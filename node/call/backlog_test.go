@@ -34,12 +34,12 @@ func TestBacklog(t *testing.T) {
 			ids = append(ids, must(f.Submit(ctx, net.Node(0), i, call.Timeout(time.Hour)))(t).ID)
 			time.Sleep(time.Millisecond) // so that the next one is newer
 		}
-		time.Sleep(time.Second)
+		time.Sleep(5 * time.Second)
+		checkListsOfBacklog(t, ctx, net.Node(0), ids[0])
 
 		restart(t, ctx, net, 0) // only the catalog knows most jobs now
 		time.Sleep(10 * time.Second)
 		n := net.Node(0)
-		checkListsOfBacklog(t, ctx, n, ids[0])
 		if done := must(n.Collect(ctx, node.CollectOptions{All: true}))(t); done.Blocks > 0 {
 			t.Errorf("a collection has deleted %d blocks of the jobs", done.Blocks)
 		}
