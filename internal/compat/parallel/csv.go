@@ -13,14 +13,16 @@ import (
 // It hands the parser one line at a time. The parser thus never reads ahead, and line is the last line of its row.
 type tableReader struct {
 	lines  *scanner
+	read   func() (string, error) // returns the next line
 	parser *csv.Reader
 	line   string
 	unread strings.Reader // the rest of line
 	size   int            // of the current row
+	start  int            // the number of its first line
 }
 
 func newTableReader(lines *scanner) *tableReader {
-	t := &tableReader{lines: lines}
+	t := &tableReader{lines: lines, read: lines.line}
 	separator, _ := lines.format.Columns.LiteralPrefix()
 	t.parser = csv.NewReader(t)
 	t.parser.Comma = rune(separator[0])
@@ -31,7 +33,10 @@ func newTableReader(lines *scanner) *tableReader {
 // Read implements io.Reader for the parser.
 func (t *tableReader) Read(p []byte) (n int, err error) {
 	if t.unread.Len() == 0 {
-		if t.line, err = t.lines.line(); err != nil {
+		if t.size == 0 { // the parser skips empty lines
+			t.start = t.lines.count + 1
+		}
+		if t.line, err = t.read(); err != nil {
 			return 0, err
 		}
 		t.size += len(t.line)
@@ -68,12 +73,15 @@ func (t *tableReader) row() (Record, error) {
 		}
 	}
 	return nil, fmt.Errorf(`the row at line %d has a quoted value that does not end, or a quote that is not doubled `+
-		`(correct it, or read quotes as text with -d '\n')`, invalid.StartLine)
+		`(correct it, or read quotes as text with -d '\n')`, t.start)
 }
 
 // all returns the header and up to limit further rows.
 func (t *tableReader) all(limit int) (names Record, rows []Record, err error) {
 	names, err = t.next()
+	if t.lines.format.Continue { // which does not apply to the header
+		t.read = t.lines.next
+	}
 	for err == nil && len(rows) < limit {
 		var row Record
 		if row, err = t.next(); err == nil {

@@ -11,6 +11,8 @@ import (
 func TestListsOfOtherSystems(t *testing.T) {
 	lines := Format{End: '\n', Text: true}
 	table := Format{End: '\n', Text: true, Columns: regexp.MustCompile(",")}
+	continued := table
+	continued.Continue = true
 	for _, c := range []struct {
 		format     Format
 		text, want string // the names and the records, or a part of the error
@@ -34,6 +36,8 @@ func TestListsOfOtherSystems(t *testing.T) {
 		{table, "s,n\n\"b,2\n\"c\",3\n", "the row at line 2"},
 		{table, "s\n\"" + strings.Repeat("a\n", MaxValue+1), "still open"},
 		{table, "", "[] []"},
+		{continued, "s,n \r\na, \r\nb\r\nc,2 ", `["s" "n "] [["a" " b"] ["c" "2 "]]`},
+		{continued, "s,n\na, \nb\n\n\"c,2\n", "the row at line 5"},
 		{Format{End: '\n', Text: true, Columns: regexp.MustCompile(" +")}, "\"s\" \"n\"\n\"a  b\"  1\n", `["s" "n"] [["a  b" "1"]]`},
 	} {
 		in := Input{Sources: []Source{{File: "list"}}, Format: c.format, Header: c.format.Columns != nil}
