@@ -11,6 +11,9 @@ import (
 	"github.com/meshnode/meshnode/internal/frontend/shelltext"
 )
 
+// maxChecked bounds the inputs that a CommandCheck remembers. Those that all commands share are among the first.
+const maxChecked = 4096
+
 // Command is one of many commands that have files of their own, as in meshnode each.
 type Command struct {
 	Shell  *shellcmd.Command
@@ -25,6 +28,7 @@ type CommandCheck struct {
 	physical  string
 	functions string          // their definitions, until a command has been checked with them
 	followed  map[string]bool // the local scripts that have been read
+	checked   map[string]bool // the inputs that need no further check
 }
 
 // NewCommandCheck returns a check for commands that share some shell functions. Of the options, it reads Project,
@@ -32,16 +36,31 @@ type CommandCheck struct {
 func NewCommandCheck(o Options, functions string) *CommandCheck {
 	o.IsCommand = true
 	o.Listing = new(project.Listing)
-	return &CommandCheck{options: o, physical: project.Physical("."), functions: functions, followed: map[string]bool{}}
+	return &CommandCheck{
+		options: o, physical: project.Physical("."), functions: functions, followed: map[string]bool{}, checked: map[string]bool{},
+	}
 }
 
 // Unsent returns the paths that a command names in vain. The arguments of functions and scripts are unknown, so each
-// of those is read only for the first command that has it.
+// of those is read only for the first command that has it. A pattern such as data/*.txt is also checked only once,
+// because it costs a search of its directory.
 func (c *CommandCheck) Unsent(command Command) []Unsent {
 	job := c.jobOf(command, c.functions)
 	c.functions = ""
-	isFine := func(m shelltext.Mention) bool { return command.meansOwnFile(m) || command.mayWrite(job, m) }
-	return job.unsent(slices.DeleteFunc(slices.Clone(job.mentions), isFine))
+	hasOwnFiles := len(command.Layout.Args)+len(command.Layout.Extra) > 0 // the next command may lack them
+	var mentions []shelltext.Mention
+	for _, m := range job.mentions {
+		isInput := m.Use == shelltext.Reads
+		if isInput && c.checked[m.Path] || command.meansOwnFile(m) || command.mayWrite(job, m) {
+			continue
+		}
+		isSettled := isInput && (!hasOwnFiles || shellcmd.IsPattern(m.Path))
+		if isSettled && len(c.checked) < maxChecked {
+			c.checked[m.Path] = true
+		}
+		mentions = append(mentions, m)
+	}
+	return job.unsent(mentions)
 }
 
 // Missed is like Job.Missed for a command.

@@ -133,6 +133,9 @@ func (j *finder) missingInput(name string) need {
 	local := withHome(name)
 	matches := []string{local}
 	if _, err := os.Stat(local); err != nil {
+		if !strings.ContainsAny(local, `*?[\`) { // most words are no paths at all
+			return need{}
+		}
 		matches, _ = filepath.Glob(local) // a malformed pattern matches nothing
 		matches = slices.DeleteFunc(matches, func(match string) bool { return path.Base(match)[0] == '.' })
 	}
