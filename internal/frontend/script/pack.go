@@ -45,6 +45,7 @@ type Job struct {
 	places    []shellcmd.Place
 	outside   []shellcmd.Return // those of Returns that lead out of the project
 	mentions  []shelltext.Mention
+	extraEnv  []string // see FitEnv
 }
 
 // Saw is like bundle.Packed.Saw for the name under which a task reports a file.
@@ -136,6 +137,9 @@ func (p *Plan) Pack(to Destination, warn func(string)) (*Job, error) {
 	job.Spec.Policy.TimeLimit = e.TimeLimit(o.Spec.Policy.Tries, MaxRunTime)
 
 	o.placeRanks(&e)
+	if !to.DryRun { // a preview lists all variables
+		job.Spec.Env, job.extraEnv = FitEnv(job.Spec.Env)
+	}
 	if err := job.addTasks(b, e, warn); err != nil {
 		return nil, err
 	}

@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"bytes"
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -13,6 +14,7 @@ import (
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/core/data/bundlefile"
 	"github.com/meshnode/meshnode/internal/core/task/shellcmd"
+	"github.com/meshnode/meshnode/protocol"
 )
 
 func TestParseArray(t *testing.T) {
@@ -200,5 +202,25 @@ func TestSiblingModules(t *testing.T) {
 	want := []string{"helper.py", "pkg/deep/g.py", "main.py", "other.py"}
 	if got := siblingModules(filepath.Join(dir, "main.py")); !slices.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)
+	}
+}
+
+func TestDefaultsDoNotCountTowardTheLimitOfVariables(t *testing.T) {
+	var many []string
+	for i := range protocol.MaxEnv {
+		many = append(many, fmt.Sprintf("V%d=1", i))
+	}
+	large := []string{"V=" + strings.Repeat("x", protocol.MaxEnvBytes-len("V="))}
+	for _, given := range [][]string{many, large} {
+		o := Options{Words: []string{"a.py"}, Array: Array{Indexes: []int{1, 2}}}
+		o.Spec.Env = append(slices.Clip(given), "SLURM_NNODES=1")
+		job, commands, err := build(t, o)
+		if err != nil {
+			t.Fatal(err)
+		}
+		want := []string{"SLURM_NNODES=1", "PYTHONUNBUFFERED=1", "MESHNODE_ARRAY_INDEX=2"}
+		if !slices.Equal(job.Spec.Env, given) || !slices.Equal(commands[1].Env, want) {
+			t.Errorf("the job has %d of %d variables, and its last task adds %q", len(job.Spec.Env), len(given), commands[1].Env)
+		}
 	}
 }

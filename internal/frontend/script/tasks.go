@@ -12,6 +12,7 @@ import (
 	"github.com/meshnode/meshnode/internal/compat/parallel/bundle"
 	"github.com/meshnode/meshnode/internal/core/task/shellcmd"
 	"github.com/meshnode/meshnode/internal/frontend/project"
+	"github.com/meshnode/meshnode/protocol"
 )
 
 // addTasks stores a variant of the packed command e for each task.
@@ -20,6 +21,7 @@ func (j *Job) addTasks(b *bundle.Bundle, e shellcmd.Command, warn func(string)) 
 	known := map[shellcmd.Return]bool{}
 	for i := range o.tasks() {
 		own := j.task(e, i)
+		own.Env = slices.Concat(j.extraEnv, own.Env)
 		if err := cmp.Or(own.Check(), b.Seal(&own, packed)); err != nil {
 			return err
 		}
@@ -42,6 +44,19 @@ func (j *Job) addTasks(b *bundle.Bundle, e shellcmd.Command, warn func(string)) 
 		j.Returns = append(j.Returns, returns)
 	}
 	return nil
+}
+
+// FitEnv returns the first variables, as many as a manifest can hold, and the others, which each task's command carries.
+// The user's own come first and may fill the manifest. PYTHONUNBUFFERED, Slurm's variables or exported functions follow.
+func FitEnv(env []string) (fitting, extra []string) {
+	size := 0
+	for i, pair := range env {
+		size += len(pair)
+		if i == protocol.MaxEnv || size > protocol.MaxEnvBytes {
+			return slices.Clip(env[:i]), env[i:]
+		}
+	}
+	return env, nil
 }
 
 // task returns the command of the i-th task. The returned files of an array go into a directory for

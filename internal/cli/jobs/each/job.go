@@ -19,6 +19,7 @@ import (
 	"github.com/meshnode/meshnode/internal/core/data/bundlefile"
 	"github.com/meshnode/meshnode/internal/frontend/dirrecord"
 	"github.com/meshnode/meshnode/internal/frontend/pipeline"
+	"github.com/meshnode/meshnode/internal/frontend/script"
 	"github.com/meshnode/meshnode/internal/server/localapi"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -29,7 +30,9 @@ const stageName = "each"
 // seal completes the bundle with the commands. All jobs of the run read this one set, so a retry
 // gets the original files even if a command has overwritten them.
 func (r *runner) seal(jobs []*plan.Job, set bundlefile.Writer) (err error) {
+	_, extraEnv := script.FitEnv(r.plan.Env)
 	for _, j := range jobs {
+		j.Shell.Env = extraEnv
 		if err := r.bundle.Seal(&j.Shell, j.Packed); err != nil {
 			return err
 		}
@@ -90,13 +93,14 @@ func (r *runner) spec(jobs []*plan.Job) api.JobSpec {
 		pieces[i] = j.Packed.Pieces
 	}
 	o, text := r.plan.Options, protocol.Cut(cmp.Or(strings.Join(r.plan.Words, " "), "commands"), submit.MaxTitle)
+	env, _ := script.FitEnv(r.plan.Env) // seal has given the commands the others
 	spec := api.JobSpec{
 		Name: protocol.Cut(cmp.Or(o.Name, "each "+text), protocol.MaxName),
 		Stages: []api.StageSpec{{
 			Name: stageName, Inputs: []string{r.input}, Pieces: pieces,
 			Steps: []api.ProgramSpec{{Kind: protocol.Exec, Command: text, Errands: true}},
 		}},
-		FileSet: r.bundle.FileSet, Env: r.plan.Env, Secrets: o.Secrets, Memory: o.Memory, Output: math.MaxInt64,
+		FileSet: r.bundle.FileSet, Env: env, Secrets: o.Secrets, Memory: o.Memory, Output: math.MaxInt64,
 		SealedEnv: r.plan.SealedEnv, ShareSealedEnv: r.sharesEnv, LeftOut: r.leftOut,
 		Timeout: o.Lifetime(), Expire: o.Expire, Require: o.Require, Image: r.image, LogLimit: o.LogLimit,
 		Policy: protocol.Policy{Priority: o.Priority, AtOnce: r.atOnce, Delay: o.Delay, Once: o.Once, Speculate: o.Speculate},
