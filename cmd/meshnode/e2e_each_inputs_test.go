@@ -3,9 +3,12 @@
 package main_test
 
 import (
+	"fmt"
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/meshnode/meshnode/protocol"
 )
 
 // eachNamesUnsentFiles checks commands that succeed although they lack a local file.
@@ -24,6 +27,7 @@ func eachNamesUnsentFiles(t *testing.T, a *process) {
 		{[]string{"--project", "sh ./tool {} 2>/dev/null | wc -l", ":::", "a"}, "each --file tool --project"},
 		{[]string{"ls {} 2>/dev/null | wc -l", ":::", "data"}, "each --transfer 'ls"},
 		{[]string{"cat $(echo data/{}.txt) | wc -l", ":::", "a"}, "before the command, add --transferfile"},
+		{[]string{"cat data/a.txt {} 2>/dev/null | wc -l", ":::", "data/a.txt", "data/b.txt"}, "each --file data/a.txt 'cat"},
 		{[]string{"--transferfile", "data/{}.txt", "--file", "run.sh", "sh run.sh {}", ":::", "a"}, ""},
 		{[]string{"--transfer=false", "test -n {}", ":::", "data"}, ""},
 		{[]string{"echo {}", ":::", "data"}, ""},
@@ -40,13 +44,19 @@ func namedVariablesTravel(t *testing.T, a, b *process) {
 	dir := t.TempDir()
 	defer func(env []string) { b.env = env }(b.env)
 	b.env = append(b.env, "TEST_DEPTH=7", "TEST_OTHER=8", "TEST_TOKEN=correct-horse", "BASH_FUNC_show%%=() { echo $1=$TEST_DEPTH; }")
+	var most []string
+	for i := range protocol.MaxEnv {
+		most = append(most, fmt.Sprintf("--env=V%d=1", i))
+	}
 	for _, c := range []struct {
 		args          []string
 		want, warning string
 	}{
 		{[]string{"echo {}=$TEST_DEPTH; env | grep -c ^TEST_"}, "x=7\n1", ""},
 		{[]string{"show"}, "x=7", ""},
+		{append(most, "show {}; env | grep -c '^V[0-9]'"), "x=7\n256", ""},
 		{[]string{"echo {}=$TEST_TOKEN"}, "x=", "--secret TEST_TOKEN"},
+		{[]string{"--env", "TEST_TOKEN", "echo {}=$TEST_TOKEN"}, "x=correct-horse", "in clear text"},
 		{[]string{"--env", "_", "env | grep ^TEST_ | sort; : {}"}, "TEST_DEPTH=7\nTEST_OTHER=8", "TEST_TOKEN"},
 	} {
 		args := append(append([]string{"each"}, c.args...), ":::", "x")
@@ -64,5 +74,8 @@ func namedVariablesTravel(t *testing.T, a, b *process) {
 	}
 	all := b.expect(dir, 3, "", "submit", "--wait", "--parsable", "--env", "_", "--", "exit 3")
 	a.expect(dir, 1, "retry it there", "job", "retry", all)
+	b.expect(dir, 0, "--secret TEST_TOKEN instead", "submit", "--wait", "--env", "TEST_TOKEN", "--", "true")
+	write(t, filepath.Join(dir, "in.txt"), "x\n")
+	b.expect(dir, 0, "--secret TEST_TOKEN instead", "run", "--env", "TEST_TOKEN", "--map", "exec:cat", "--in", "in.txt")
 	a.expect(dir, 1, "GPU", "submit", "--gpus", "1", "--project=all", "--", "true")
 }

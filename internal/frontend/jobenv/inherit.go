@@ -122,7 +122,7 @@ func (h *heir) add(name, value string, isNamed bool) {
 	h.taken[name] = true
 	if err := protocol.CheckSealedEnv([]string{pair}); err != nil {
 		h.problemf("$%s is not sent: %v", name, err)
-	} else if isNamed && !secret.IsCredential(pair) {
+	} else if isNamed && !secret.MayHoldCredential(pair) {
 		h.spec.Env = append(slices.Clip(h.spec.Env), pair)
 		h.public = append(h.public, name)
 	} else {

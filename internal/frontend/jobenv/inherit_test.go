@@ -55,6 +55,25 @@ func TestInherit(t *testing.T) {
 	}
 }
 
+func TestNamedLoginIsSealed(t *testing.T) {
+	environ := []string{"REPO=https://correct-horse@host"}
+	var spec api.JobSpec
+	Inherit(&spec, "git clone $REPO", Export{}, environ)
+	if len(spec.Env) > 0 || !slices.Equal(spec.SealedEnv, environ) {
+		t.Errorf("sealed %q, and in clear text %q", spec.SealedEnv, spec.Env)
+	}
+}
+
+func TestOnlySlurmProvidesUser(t *testing.T) {
+	for given, want := range map[string]string{"": "--env USER", "USER=ada": ""} {
+		spec := api.JobSpec{Env: strings.Fields(given)}
+		report := Inherit(&spec, "ls /scratch/$USER", Export{Plain: true}, []string{"USER=ada"})
+		if got := strings.Join(report.Flags, " "); got != want {
+			t.Errorf("a job with %q gets the flags %q, want %q", given, got, want)
+		}
+	}
+}
+
 func TestProjectVariables(t *testing.T) {
 	environ := []string{"LR=1", "BATCH=2", "HF_TOKEN=x", "REPO=https://x@host", "PYTHONPATH=src:.", "R_LIBS=/r", "DISPLAY=:0"}
 	for _, c := range []struct {

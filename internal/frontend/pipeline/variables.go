@@ -41,6 +41,9 @@ func advisesExport(job *script.Options, report jobenv.Report) bool {
 	return len(report.Withheld) > 0 && !job.Project
 }
 
+// ReportExposed warns about the credentials among the variables that a job stores in clear text.
+func ReportExposed(notify func(Notice), env []string) { report(notify, jobenv.Exposed(env)) }
+
 // Plain describes the variables of a job that is neither a Slurm script nor a project of submit.
 type Plain struct {
 	Code    string // its script, or its commands and their functions

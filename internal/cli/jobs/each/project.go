@@ -59,13 +59,16 @@ func passVariables(ctx context.Context, node pipeline.Assessor, p *plan.Plan) va
 	return v
 }
 
-// reportProblems prints the variables that the commands will lack. A project's summary has the notes.
+// reportProblems prints the variables that the commands will lack or expose. A project's summary has the notes.
 func (v variables) reportProblems(o *plan.Options, notify func(pipeline.Notice)) {
 	if !o.Project && len(v.Notes) > 0 {
 		notify(pipeline.Summary{Notes: v.Notes})
 	}
 	for _, text := range v.Problems {
 		notify(pipeline.Problem(text))
+	}
+	if isStored := !o.OnEveryNode() || o.Image != nil; isStored {
+		pipeline.ReportExposed(notify, v.spec.Env)
 	}
 }
 

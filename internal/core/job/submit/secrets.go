@@ -74,18 +74,18 @@ func (s *Service) inheritSecrets(ctx context.Context, earlier *protocol.Manifest
 // sharedVariables returns the sealed variables of another node's job. It fails with api.ErrInput unless they are shared
 // with this node.
 func (s *Service) sharedVariables(ctx context.Context, earlier *protocol.Manifest) (secret.Contents, error) {
-	refusal := fmt.Errorf("%w: the job has sealed variables of node %s; retry it there, or submit the script again with your own",
-		api.ErrInput, earlier.Submitter)
 	if !earlier.Secrets.Shared {
-		return secret.Contents{}, refusal
+		return secret.Contents{}, fmt.Errorf("%w: the job has sealed variables of node %s; retry it there, or submit the script again "+
+			"with your own", api.ErrInput, earlier.Submitter)
 	}
 	sealed, err := s.Store.Get(ctx, earlier.Secrets.Envelope)
 	if err != nil {
 		return secret.Contents{}, fmt.Errorf("reading the job's sealed variables: %w", err)
 	}
 	c, err := secret.Open(earlier, sealed, s.Cluster.Key())
-	if err != nil { // this node has joined since
-		return secret.Contents{}, refusal
+	if err != nil {
+		return secret.Contents{}, fmt.Errorf("%w: the job's variables were sealed before this node joined; retry it on an earlier "+
+			"member, such as node %s, or submit it again with --env NAME, which any node can retry", api.ErrInput, earlier.Submitter)
 	}
 	return c, nil
 }

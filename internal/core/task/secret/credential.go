@@ -43,12 +43,18 @@ func MayHoldCredential(pair string) bool {
 	return IsCredential(pair) || strings.HasPrefix(name, "GIT_CONFIG") || MayHoldLogin(value)
 }
 
+// IsRedacted reports whether NAME=VALUE looks like a credential or a login, and is long enough to be one.
+func IsRedacted(pair string) bool {
+	_, value, _ := strings.Cut(pair, "=")
+	return len(value) >= minRedacted && (IsCredential(pair) || MayHoldLogin(value))
+}
+
 // redactedParts returns the parts of NAME=VALUE that logs must not show.
 func redactedParts(pair string) (parts []string) {
-	_, value, _ := strings.Cut(pair, "=")
-	if len(value) < minRedacted || !IsCredential(pair) {
+	if !IsRedacted(pair) {
 		return nil
 	}
+	_, value, _ := strings.Cut(pair, "=")
 	for _, m := range embeddedPassword.FindAllStringSubmatch(value, -1) {
 		if password := m[1] + m[2]; len(password) >= minRedacted {
 			parts = append(parts, password)
