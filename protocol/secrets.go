@@ -45,8 +45,9 @@ type Secrets struct {
 	// Follows lets a node that can open the envelope pass its key on to any node that meets the job's requirements.
 	// It requires Ordinary. It needs no version, because a node that ignores it uses only the Recipients.
 	Follows bool `cbor:"6,keyasint,omitempty"`
-	// Shared means that the envelope is also encrypted to the members that could submit jobs when it was sealed. Any
-	// of them may retry the job. It needs no version, because a node that ignores it only refuses that retry.
+	// Shared means that the envelope is also encrypted to the members that could submit jobs when it was sealed, and
+	// that they pass its key on to later ones. Any of them may retry the job. It needs no version, because a node that
+	// ignores it only refuses that retry.
 	Shared bool `cbor:"7,keyasint,omitempty"`
 }
 

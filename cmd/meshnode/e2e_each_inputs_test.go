@@ -79,3 +79,23 @@ func namedVariablesTravel(t *testing.T, a, b *process) {
 	b.expect(dir, 0, "--secret TEST_TOKEN instead", "run", "--env", "TEST_TOKEN", "--map", "exec:cat", "--in", "in.txt")
 	a.expect(dir, 1, "GPU", "submit", "--gpus", "1", "--project=all", "--", "true")
 }
+
+// TestLaterMemberRetriesWithVariables has the key come from a member that has neither submitted nor run the job.
+func TestLaterMemberRetriesWithVariables(t *testing.T) {
+	m, dir := newMachine(t), t.TempDir()
+	a := m.start("a")
+	b := m.start("b", "--allow-exec", "--join", a.invite())
+	m.meets(a, b)
+	b.env = append(b.env, "TEST_DEPTH=7")
+	shared := b.expect(dir, 3, "", "submit", "--wait", "--safe", "--parsable", "--", "echo depth $TEST_DEPTH; exit 3")
+	private := b.expect(dir, 3, "", "submit", "--wait", "--safe", "--parsable", "--env", "_", "--", "exit 3")
+	b.must("stop")
+
+	late := m.start("late", "--allow-exec", "--join", a.invite())
+	m.meets(a, late)
+	retry := late.expect(dir, 1, "", "job", "retry", "--wait", shared)
+	if logs := late.must("job", "logs", retry); !strings.Contains(logs, "depth 7\n") {
+		t.Errorf("the retry logged:\n%s", logs)
+	}
+	late.expect(dir, 1, "retry it there", "job", "retry", private)
+}

@@ -126,7 +126,7 @@ func (n *Node) openJobs() (err error) {
 	n.Submit = &submit.Service{
 		Cluster: n.Cluster, Store: n.Store, Replicas: n.Replicas, Content: n.Content, Secrets: n.Secrets, Stat: n.Files.Stat,
 		Runnable: n.Engine.Runnable, JobState: n.Jobs.State, LookUpJob: n.Jobs.Lookup, Entries: n.Entries, Scratch: scratch, Logger: log,
-		Cancel: n.Jobs.Cancel,
+		Cancel: n.Jobs.Cancel, Keys: n.jobKeys,
 		EarlyJobs: submit.NewEarlyJobs(submit.EarlyConfig{
 			Cluster: n.Cluster, Store: n.Store, Replicas: n.Replicas, Engine: n.Engine, Group: n.Group, Logger: log,
 		}),

@@ -150,30 +150,46 @@ func openFollowed(doc []byte) (*protocol.Manifest, error) {
 
 // wrap is the handler of wrapCall.
 func (s *Service) wrap(ctx context.Context, from peer.ID, q *wrapRequest) (*wrapResponse, error) {
-	a, c := &wrapResponse{}, s.cfg.Cluster
-	m, err := openFollowed(q.Manifest)
+	a := &wrapResponse{}
+	m, err := protocol.OpenManifest(q.Manifest)
 	if err != nil {
 		return a, err
 	}
+	mayRetry := m.Secrets != nil && m.Secrets.Shared && s.cfg.Cluster.MaySubmit(from) == nil
+	if !mayRetry {
+		if err := s.checkWorker(ctx, from, m, q); err != nil {
+			return a, err
+		}
+	}
+
+	a.Wrapped, err = s.cfg.Keyring.Wrap(m, q.Envelope, from)
+	if err == nil {
+		s.cfg.Logger.Info("passed on the key of a job's variables", "job", protocol.JobID(q.Manifest), "peer", from)
+	}
+	return a, err
+}
+
+// checkWorker fails unless the caller of wrapCall needs the key in order to run the job.
+func (s *Service) checkWorker(ctx context.Context, from peer.ID, m *protocol.Manifest, q *wrapRequest) error {
+	if !m.Secrets.KeyFollows() {
+		return secret.ErrStays
+	}
+	c := s.cfg.Cluster
 	caller := scheduler.Node{
 		ID: from, Has: q.Has, NoWork: !c.HasRole(from, protocol.RoleWork), NoSubmit: !c.HasRole(from, protocol.RoleSubmit),
 		Guest: c.IsRemote(from),
 	}
 	if err := checkCaller(caller, m, c.Clock.Now()); err != nil {
-		return a, err
+		return err
 	}
 
 	ctx, cancel := context.WithTimeout(ctx, rpc.CallWait)
 	defer cancel()
-	job := protocol.JobID(q.Manifest)
-	if st, err := s.cfg.Lookup(ctx, job); err == nil && st.State.Ended() { // in doubt, the job still needs workers
-		return a, errEnded
+	st, err := s.cfg.Lookup(ctx, protocol.JobID(q.Manifest))
+	if err == nil && st.State.Ended() { // in doubt, the job still needs workers
+		return errEnded
 	}
-	a.Wrapped, err = s.cfg.Keyring.Wrap(m, q.Envelope, from)
-	if err == nil {
-		s.cfg.Logger.Info("passed on the key of a job's variables", "job", job, "peer", from)
-	}
-	return a, err
+	return nil
 }
 
 // The reasons why a node does not get a key that follows its job.

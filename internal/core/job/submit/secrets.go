@@ -83,9 +83,12 @@ func (s *Service) sharedVariables(ctx context.Context, earlier *protocol.Manifes
 		return secret.Contents{}, fmt.Errorf("reading the job's sealed variables: %w", err)
 	}
 	c, err := secret.Open(earlier, sealed, s.Cluster.Key())
+	if err != nil && earlier.Retry != nil { // this node has joined since
+		c, err = s.Keys.OpenShared(ctx, earlier.Retry.Job, earlier.Region, sealed)
+	}
 	if err != nil {
-		return secret.Contents{}, fmt.Errorf("%w: the job's variables were sealed before this node joined; retry it on an earlier "+
-			"member, such as node %s, or submit it again with --env NAME, which any node can retry", api.ErrInput, earlier.Submitter)
+		return secret.Contents{}, fmt.Errorf("%w: no node that is online has the key of the job's variables; start node %s, or "+
+			"submit the job again with --env NAME, which needs no key", api.ErrInput, earlier.Submitter)
 	}
 	return c, nil
 }

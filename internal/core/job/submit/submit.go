@@ -24,6 +24,7 @@ import (
 	"github.com/meshnode/meshnode/internal/core/data/content"
 	"github.com/meshnode/meshnode/internal/core/data/entries"
 	"github.com/meshnode/meshnode/internal/core/data/replica"
+	"github.com/meshnode/meshnode/internal/core/job/jobkey"
 	"github.com/meshnode/meshnode/internal/core/net/cluster"
 	"github.com/meshnode/meshnode/internal/core/net/rpc"
 	"github.com/meshnode/meshnode/internal/core/task/secret"
@@ -52,6 +53,7 @@ type Service struct {
 	Replicas *replica.Service
 	Content  *content.Service
 	Secrets  *secret.Store
+	Keys     *jobkey.Service
 	Entries  *entries.Entries
 	// Glob returns the files of the shared tree that a pattern selects.
 	Glob func(ctx context.Context, pattern string) ([]api.FileInfo, error)

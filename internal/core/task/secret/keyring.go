@@ -100,10 +100,13 @@ func (k *Keyring) unwrap(wrapped []byte) (age.Identity, error) {
 
 // Wrap returns the key of a job's envelope, encrypted to another node. It fails with ErrStays and ErrForeign.
 func (k *Keyring) Wrap(m *protocol.Manifest, sealed []byte, to peer.ID) ([]byte, error) {
-	if !m.Secrets.Follows {
+	if !m.Secrets.Follows && !m.Secrets.Shared {
 		return nil, ErrStays
 	}
 	identity, err := k.identityFor(m)
+	if err != nil && m.Secrets.Shared { // the manifest does not list the submitters that can open it
+		identity, err = identityOf(k.key)
+	}
 	if err != nil {
 		return nil, err
 	}
