@@ -13,7 +13,25 @@ import (
 	"github.com/meshnode/meshnode/internal/testkit/needs"
 )
 
-// projectsRun uses workers that share the submitter's disk, so a wrong path would find the original.
+// TestProjectsOnSharedDisk has no sandbox, so a wrong path would find the submitter's original.
+func TestProjectsOnSharedDisk(t *testing.T) {
+	needs.Tools(t, "bash")
+	m := newMachine(t)
+	a := m.start("a")
+	b := m.start("b", "--allow-exec", "--slots", "2", "--join", a.invite())
+	m.meets(a, b)
+	eventually(t, "the worker has reported", func() bool { return strings.Contains(a.must("peer", "ls"), " full") })
+	projectsRun(t, a)
+
+	dir := t.TempDir() // without --project, a script does find it
+	write(t, filepath.Join(dir, "big"), "unsent\n")
+	write(t, filepath.Join(dir, "shared.sh"), "#!/bin/sh\n#SBATCH -o /dev/null\ncat "+dir+"/big >read\n")
+	a.expect(dir, 0, "", "submit", "--wait", "--file", "shared.sh", "shared.sh")
+	if got, err := os.ReadFile(filepath.Join(dir, "read")); string(got) != "unsent\n" {
+		t.Errorf("the script has read %q, %v", got, err)
+	}
+}
+
 func projectsRun(t *testing.T, a *process) {
 	if layers, _ := sandbox.Probe(); !layers.Namespaces {
 		needs.NotRun(t, "the same paths need namespaces: %s", layers.NoNamespaces)
@@ -28,14 +46,13 @@ func projectsRun(t *testing.T, a *process) {
 	}
 	for name, content := range map[string]string{
 		"lab/.gitignore": "big\n", "lab/.env": "", "lab/big": "unsent\n", "data/in": "data\n",
-		"lab/run.sh":    "#!/bin/sh\n#SBATCH -o /dev/null\necho $SLURM_SUBMIT_DIR * .e* >seen; cp " + data + "/in " + data + "/out\n",
-		"lab/shared.sh": "#!/bin/sh\n#SBATCH -o /dev/null\ncat " + dir + "/big >read\n",
+		"lab/run.sh": "#!/bin/sh\n#SBATCH -o /dev/null\necho $SLURM_SUBMIT_DIR * .e* >seen; cp " + data + "/in " + data + "/out\n",
 	} {
 		write(t, filepath.Join(top, name), content)
 	}
 	a.expect(dir, 1, "--file "+data+"/in", "submit", "--strict", "--project", "run.sh")
 	a.expect(dir, 0, "left out: .env (may hold credentials); big (ignored by Git)", "submit", "--wait", "--strict", "--project", "--file", data, "run.sh")
-	want("lab/seen", dir+" run.sh shared.sh .e*\n")
+	want("lab/seen", dir+" run.sh .e*\n")
 	want("data/out", "data\n")
 
 	a.expect(dir, 0, "", "each", "--project", "pwd >{}.out", ":::", "x")
@@ -60,9 +77,6 @@ func projectsRun(t *testing.T, a *process) {
 	for _, verb := range []string{"wait", "status", "result"} {
 		a.expect(dir, 0, "warning: the script could not load the module absent/1", "job", verb, lax)
 	}
-
-	a.expect(dir, 0, "", "submit", "--wait", "--file", "shared.sh", "shared.sh")
-	want("lab/read", "unsent\n")
 }
 
 // repositoryWithCredentials creates the repository lab with a submodule and ignored data. All credentials in it

@@ -72,7 +72,8 @@ func TestSandbox(t *testing.T) {
 
 	t.Run("python", func(t *testing.T) {
 		cmd := exec.CommandContext(t.Context(), needs.Python(t), "testdata/sandboxed.py", keys[0], port)
-		cmd.Env = append(os.Environ(), "MESHNODE_DIR="+a.home, "PYTHONPATH="+filepath.Join(repoRoot, "python"), "PYTHONDONTWRITEBYTECODE=1", "CALLER_ONLY=1")
+		cmd.Env = append(os.Environ(), "MESHNODE_DIR="+a.home, "PYTHONPATH="+filepath.Join(repoRoot, "python"), "PYTHONDONTWRITEBYTECODE=1")
+		cmd.Env = append(cmd.Env, "CALLER_RATE=5", "CALLER_TOKEN=1")
 		if out, err := cmd.CombinedOutput(); err != nil {
 			t.Errorf("%v\n%s", err, out)
 		}

@@ -52,7 +52,8 @@ def error_of(pool, function, *args):
 
 
 with meshnode.Pool(1, nodes=["a"]) as pool:
-    assert pool.apply(os.getenv, ("CALLER_ONLY",)) is None
+    seen = pool.map(os.getenv, ["CALLER_RATE", "CALLER_TOKEN"])
+    assert seen == ["5", None], seen
     assert pool.apply(os.getcwd) != os.getcwd()
     assert "--sandbox-read" in error_of(pool, open, key)
     assert "network=True" in error_of(pool, connect)
