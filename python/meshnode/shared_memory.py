@@ -108,7 +108,7 @@ class ShareableList(_stdlib.ShareableList):  # type: ignore[type-arg]
 
 
 def _reduce_name(packer: Any, name: BlockName) -> Any:
-    packer.here = True
+    packer.here = "a block of shared_memory: pass the data itself, or use an Array"
     return BlockName, (str(name),)
 
 

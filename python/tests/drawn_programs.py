@@ -176,6 +176,40 @@ STEPS: Mapping[str, Step] = {
         "NAME_log.addHandler(NAME_to)",
     ),
     "logunconfigured": Step("logging.getLogger('NAME').<<info|error>>('NAME %d', i)"),
+    # Shared memory behind other objects
+    "arrayrow": Step(
+        "NAME_row[i] = i + 1",
+        "import numpy\nNAME_row = numpy.<<ctypeslib.as_array|frombuffer>>(mp.RawArray(ctypes.c_double * 9, 2)[1])",
+        after="NAME_row.tolist()",
+        cause="shared Array",
+    ),
+    "arraybuffer": Step(
+        "NAME_view[i] = i + 1",
+        "NAME_view = memoryview(mp.RawArray('b', 9)).cast('B')",
+        after="NAME_view.tolist()",
+        cause="shared Array",
+    ),
+    "structure": Step(
+        "NAME_sum.total += i + 1",
+        "class NAME_Sum(ctypes.Structure):\n    _fields_ = [('total', ctypes.c_int)]\n"
+        "NAME_sum = <<mp.RawArray(NAME_Sum, 2)[1]|NAME_Sum.from_buffer(mmap.mmap(-1, 9))>>",
+        after="NAME_sum.total > 0",
+        cause="shared memory|NAME_sum",
+    ),
+    "valueinmodule": Step(
+        "NAME_own.out[i] = i + 1",
+        "pathlib.Path('NAME_own.py').write_text('import MODULE\\nout = MODULE.<<Array|RawArray>>(\"i\", 9)')\n"
+        "import NAME_own",
+        after="NAME_own.out[:]",
+        cause="NAME_own.out",
+    ),
+    "block": Step(
+        "NAME_block.buf[i] = i + 1",
+        "from <<MODULE|multiprocessing>> import shared_memory\n"
+        "NAME_block = shared_memory.SharedMemory(create=True, size=9)",
+        after="(bytes(NAME_block.buf[:9]), NAME_block.unlink())",
+        cause="(?i)shared.?memory",
+    ),
 }
 
 # The ways in which WRITE(path, i) writes a file.

@@ -99,7 +99,7 @@ class Program:
         self._settings = settings
         self._environment = {**thread_limits(settings.reserve.get("cores")), **settings.environment}
         self.definitions = Definitions(settings.process, settings.reducer, apart=True, secrets=settings.secrets)
-        self._initial = Packed(b"", [], False)
+        self._initial = Packed(b"", [], "")
         if initializer:
             self._initial = self.definitions.pack((initializer, tuple(initargs)), is_inherited=True)
         self._limit = limit
@@ -126,11 +126,14 @@ class Program:
     def open(
         self,
         workers: int = 0,
-        here: bool = False,
+        here: str = "",
         gone: Callable[[int | None, str], None] | None = None,
         slots: int = 0,
     ) -> Session:
-        """Opens a session on the local node. A private node has at least as many slots as workers, or as slots."""
+        """Opens a session on the local node. A private node has at least as many slots as workers, or as slots.
+
+        If here is set, only that node runs workers, because the tasks use what it describes (see PicklerState).
+        """
         settings = self._settings
         files = {"worker.pyz": worker_file()}
         here = here or self.needs_here
@@ -138,11 +141,11 @@ class Program:
         if not settings.process and uv_command.available():  # once a process has started, it cannot move
             environment["MESHNODE_UV"] = "1"
         if settings.env == package_source.CALLER:
-            start = command(environment, *self._supplier.offer_interpreter(settings.reserve, here))
+            start = command(environment, *self._supplier.offer_interpreter(settings.reserve, bool(here)))
         else:
             start = command(environment)
         options = Options(
-            start, files, workers, settings.process, here, settings.reserve, settings.secrets, settings.name
+            start, files, workers, settings.process, bool(here), settings.reserve, settings.secrets, settings.name
         )
         requests: dict[str, Callable[..., Any]] = {
             "hello": self._hello,
@@ -182,7 +185,12 @@ class Program:
         self._sender.directory = connection.directory
         with self._changed:
             self._open_sessions += 1
-        session = Session(connection, options, requests, inline, gone, self._session_ended)
+        try:
+            session = Session(connection, options, requests, inline, gone, self._session_ended)
+        except MeshError as e:
+            if here and type(e) is MeshError:
+                e.args = (f"{e}\nThe task must run on this machine, because it uses {here}",)
+            raise
         if self._initial.data:  # as in multiprocessing, a worker takes no task until its initializer has returned
             session.set_first_call(WARM_UP)
         self._variables.prepare(connection.directory)

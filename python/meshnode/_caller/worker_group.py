@@ -106,14 +106,14 @@ class WorkerGroup:
             self._failure = value
         self._warmed.set()
 
-    def _session(self, here: bool) -> Session:
+    def _session(self, here: str) -> Session:
         if not here:
             return self._anywhere
         with self._opening:
             if self._closed:
                 raise ClosedError("the pool was terminated")
             if self._here is None:
-                self._here = self.program.open(self._processes, here=True)
+                self._here = self.program.open(self._processes, here=here)
             return self._here
 
     def _sessions(self) -> list[Session]:

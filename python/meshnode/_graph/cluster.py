@@ -141,7 +141,7 @@ class WorkerPool:
         }
         self.program = Program(settings=settings._replace(inline=inline))
         # Each task names its own version of the program, which a shift must not undo.
-        self._shift = Packed(BUNDLE.pack(0) + pickle.dumps((shift, (), {})), [], False)
+        self._shift = Packed(BUNDLE.pack(0) + pickle.dumps((shift, (), {})), [], "")
         self.session = self.program.open(workers, gone=self._gone, **options)
 
     def relay(self, *start: Any) -> Callable[..., None]:

@@ -8,12 +8,27 @@ from __future__ import annotations
 
 import contextlib
 import enum
+import operator
 import pickle
+import sys
 from collections.abc import Iterator
 from typing import Any, Callable, NamedTuple
 
 # Attributes of an enum member that the enum machinery sets.
 _MEMBER_OWN = {"_value_", "_name_", "__objclass__", "_sort_order_", "_inverted_"}
+
+
+def reduce_ctypes(cls: Any) -> Any:
+    """Returns a reduce value for a class that ctypes has made and no module exports, or None for any other class."""
+    ctypes: Any = sys.modules.get("ctypes")
+    if ctypes is None:
+        return None
+    for base in (ctypes.Structure, ctypes.Union, ctypes.Array, ctypes._SimpleCData):
+        if cls is type(base):
+            return type, (base,)
+    if cls.__bases__ == (ctypes.Array,) and cls is cls._type_ * cls._length_:
+        return operator.mul, (cls._type_, cls._length_)
+    return None
 
 
 def correct(cls: type, reduced: Any) -> Any:

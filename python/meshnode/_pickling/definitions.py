@@ -57,7 +57,7 @@ class Packed(NamedTuple):
 
     data: bytes
     held: list[Any]  # must stay alive until the receiver is done with the value
-    here: bool  # whether only this machine can load it
+    here: str  # see PicklerState
     blobs: Sequence[Blob] = ()  # its large parts, which must stay alive too
     prepared: object = None  # and so must its bundle
 
@@ -73,7 +73,7 @@ class _Entry(NamedTuple):
 class _Prepared:
     """A bundle. Its snapshots are kept as long as this object."""
 
-    def __init__(self, bundle: Bundle, here: bool, snapshots: set[int]) -> None:
+    def __init__(self, bundle: Bundle, here: str, snapshots: set[int]) -> None:
         self.number = next(_numbers)
         self.bundle, self.here, self.snapshots = bundle, here, snapshots
         self.names = frozenset(definition.name for definition in bundle.definitions)
@@ -292,7 +292,7 @@ class Definitions:
         reached: set[int] = set()
         dynamic = self._reach(main, list(names), False, found, reached) or dynamic
         required = set(found)
-        here = any(self._snapshots.taken[number].here for number in reached)
+        here = max((self._snapshots.taken[number].here for number in reached), default="")
         extra = [relative for name in found for relative in _family(main, main[name])]
         if dynamic:
             extra += [name for name in main if name not in INTRINSIC and not _INTERACTIVE.fullmatch(name)]

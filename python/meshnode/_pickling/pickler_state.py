@@ -13,7 +13,7 @@ class PicklerState:
 
     def __init__(self, single_use: bool) -> None:
         self.held: list[Any] = []  # must stay alive while the receiver may use the value
-        self.here = False  # whether only this machine can use the value
+        self.here = ""  # if only this machine can use the value, the part that is the cause, and a remedy
         self.single_use = single_use  # whether the pickle is loaded at most once
         self.is_inherited = False  # whether a fork would inherit the value, and so share its shared memory
         self.maps_memory = False  # whether the receiver may map that memory, which needs this process to outlive it

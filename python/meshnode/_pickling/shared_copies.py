@@ -7,15 +7,19 @@ from __future__ import annotations
 
 import mmap
 import os
+import sys
 import weakref
 from typing import Any, Callable, NamedTuple
 
 from .._system.machine import node_name
 from .._system.output import report
 
-# The bits of an entry in Linux's pagemap. A page of a private mapping belongs to its file until it is written.
-_PRESENT_OR_SWAPPED, _OF_FILE = 3 << 62, 1 << 61
+# An entry of Linux's pagemap has its flags in the most significant byte. A page of a private mapping belongs to its
+# file until it is written.
 _ENTRY_SIZE = 8
+_FLAGS_INDEX = _ENTRY_SIZE - 1 if sys.byteorder == "little" else 0
+_PRESENT_OR_SWAPPED, _OF_FILE = 0xC0, 0x20
+_UNWRITTEN = bytes(flags for flags in range(256) if flags & _OF_FILE or not flags & _PRESENT_OR_SWAPPED)
 
 
 class _Copy(NamedTuple):
@@ -33,14 +37,20 @@ def is_shared(mapping: mmap.mmap) -> bool:
     return "ACCESS_DEFAULT" in repr(mapping) or "ACCESS_WRITE" in repr(mapping)
 
 
+def address_of(writable: Any) -> int:
+    import ctypes
+
+    return ctypes.addressof(ctypes.c_char.from_buffer(writable))
+
+
 def watch(label: str, user: Any, memory: memoryview) -> None:
-    """Watches the memory of a NumPy array, for as long as that array exists.
+    """Watches writable memory for as long as user exists, which is the object through which tasks reach it.
 
     A large value is a private mapping (see blobs), whose page table is hundreds of times as quick to read.
     """
-    mapping, address = memory.obj, user.ctypes.data
-    if isinstance(mapping, mmap.mmap) and not is_shared(mapping) and _has_written_page(address, len(memory)) is False:
-        _copies.append(_Copy(label, weakref.ref(user), lambda: _undo_pages(mapping, address)))
+    mapping = memory.obj
+    if isinstance(mapping, mmap.mmap) and not is_shared(mapping) and _has_written_page(mapping) is False:
+        _copies.append(_Copy(label, weakref.ref(user), lambda: _undo_pages(mapping)))
     else:
         original = bytearray(memory)
         _copies.append(_Copy(label, weakref.ref(user), lambda: _undo_bytes(memory, original)))
@@ -74,7 +84,8 @@ def check() -> None:
 
 def _check_recreated() -> None:
     for name, (memory, original) in _recreated.copy().items():
-        if not getattr(memory, "closed", False) and original != memory:
+        is_closed = isinstance(memory, mmap.mmap) and memory.closed
+        if not is_closed and original != memory:
             _recreated.pop(name, None)
             text = f"warning: a task has changed {name}, which its worker has created itself and does not share"
             report(f"{text}: if the program needs the values, let the task return them")
@@ -87,8 +98,8 @@ def _undo_bytes(memory: memoryview, original: bytearray) -> bool:
     return True
 
 
-def _undo_pages(mapping: mmap.mmap, address: int) -> bool:
-    is_written = _has_written_page(address, len(mapping))
+def _undo_pages(mapping: mmap.mmap) -> bool:
+    is_written = _has_written_page(mapping)
     if is_written is None:
         raise OSError("cannot read /proc/self/pagemap, which shows whether the task has changed shared memory")
     if is_written:
@@ -96,18 +107,14 @@ def _undo_pages(mapping: mmap.mmap, address: int) -> bool:
     return is_written
 
 
-def _has_written_page(address: int, size: int) -> bool | None:
+def _has_written_page(mapping: mmap.mmap) -> bool | None:
     """Examines a private mapping of a file. It returns None if the system does not tell."""
-    pages = -(-size // mmap.PAGESIZE)
+    first, pages = address_of(mapping) // mmap.PAGESIZE, -(-len(mapping) // mmap.PAGESIZE)
     try:
         with open("/proc/self/pagemap", "rb", buffering=0) as file:
-            table = os.pread(file.fileno(), pages * _ENTRY_SIZE, address // mmap.PAGESIZE * _ENTRY_SIZE)
+            table = os.pread(file.fileno(), pages * _ENTRY_SIZE, first * _ENTRY_SIZE)
     except OSError:
         return None
     if len(table) != pages * _ENTRY_SIZE:
         return None
-    numpy: Any = __import__("numpy")
-    entries = numpy.frombuffer(table, "u8")
-    is_resident = entries & numpy.uint64(_PRESENT_OR_SWAPPED) != 0
-    is_private = entries & numpy.uint64(_OF_FILE) == 0
-    return bool((is_resident & is_private).any())
+    return bool(table[_FLAGS_INDEX::_ENTRY_SIZE].translate(None, _UNWRITTEN))

@@ -38,7 +38,7 @@ class Snapshot(NamedTuple):
     uses: tuple[str, ...]  # the globals that its code uses
     dynamic: bool  # whether its code may use any global
     refers: frozenset[int]  # the earlier snapshots that it refers to
-    here: bool  # whether only this machine can load it
+    here: str  # see PicklerState
 
 
 class NotNeededError(Exception):

@@ -11,6 +11,8 @@ from .._system.machine import node_name
 
 _REFUSED = {"multiprocessing." + name for name in ("queues", "sharedctypes", "synchronize")}
 
+_MANAGER_REMEDY = "use meshnode.Manager(), whose objects work on every node"
+
 
 class RefusedError(RuntimeError):
     """A copy of an object would not be shared with the original."""
@@ -27,7 +29,7 @@ def reduce(packer: Any, obj: Any) -> Any:
     if kind.__module__ == "multiprocessing.process" and isinstance(obj, bytes):
         return _authentication_key, ()  # the key must not leave this machine
     if kind.__module__ == "multiprocessing.heap" and kind.__name__ == "Arena":
-        packer.here = True
+        packer.here = "a RawValue or RawArray of multiprocessing: use those of meshnode, which work on every node"
         return _open_arena, (obj.size, os.getpid(), obj.fd)
     if kind.__module__ == "multiprocessing.heap":
         packer.held.append(obj)  # the block is reused once it is collected
@@ -36,6 +38,8 @@ def reduce(packer: Any, obj: Any) -> Any:
         if hasattr(kind, "_length_"):
             return rebuild, (obj._type_, obj._wrapper, obj._length_)
         return rebuild, (kind, obj._wrapper, None)
+    if kind.__module__ == "multiprocessing.shared_memory" and kind.__name__ == "SharedMemory":
+        return _attach_block, obj.__reduce__()
     managers = sys.modules.get("multiprocessing.managers")
     if managers is not None and issubclass(kind, managers.BaseProxy):
         return _reduce_proxy(packer, obj)
@@ -45,7 +49,7 @@ def reduce(packer: Any, obj: Any) -> Any:
 def _reduce_proxy(packer: Any, proxy: Any) -> Any:
     rebuild, (kind, token, serializer, options) = proxy.__reduce__()
     if isinstance(token.address, str):  # a Unix socket
-        packer.here = True
+        packer.here = f"a manager of multiprocessing: {_MANAGER_REMEDY}"
         options = {**options, "authkey": bytes(proxy._authkey)}
     return _connect_proxy, (rebuild, kind, token, serializer, options)
 
@@ -54,9 +58,21 @@ def _connect_proxy(rebuild: Any, *args: Any) -> Any:
     try:
         return rebuild(*args)
     except OSError as e:
-        place = f"in the sandbox on {node_name()}" if sandbox.active() else f"on {node_name()}"
-        text = f"cannot reach a manager of multiprocessing from a worker {place} ({e.strerror or e})"
-        raise RefusedError(f"{text}: use meshnode.Manager(), whose objects work on every node") from e
+        text = f"cannot reach a manager of multiprocessing from {_this_worker()} ({e.strerror or e})"
+        raise RefusedError(f"{text}: {_MANAGER_REMEDY}") from e
+
+
+def _attach_block(kind: Any, args: tuple[Any, ...]) -> Any:
+    try:
+        return kind(*args)
+    except FileNotFoundError as e:
+        text = f"cannot open a SharedMemory of multiprocessing from {_this_worker()}"
+        remedy = "unless it has been unlinked, use meshnode.shared_memory, or pass the data itself"
+        raise FileNotFoundError(e.errno, f"{text}: {remedy}") from None
+
+
+def _this_worker() -> str:
+    return f"a worker in the sandbox on {node_name()}" if sandbox.active() else f"a worker on {node_name()}"
 
 
 def _authentication_key() -> bytes:

@@ -101,6 +101,8 @@ class Packer(cloudpickle.Pickler, PicklerState):  # type: ignore[misc]
         reduced = self._reducer(self, obj) if self._reducer else NotImplemented
         if reduced is NotImplemented and self.is_inherited:
             reduced = memmaps.reduce(self, obj)
+        if reduced is NotImplemented and (self.is_inherited or self.blobs is not None):
+            reduced = memmaps.reduce_storage(obj)  # PyTorch also shares the arguments of a pool's task
         return standard.reduce(self, obj) if reduced is NotImplemented else reduced
 
     def by_name(self, name: str) -> bool:
@@ -110,7 +112,7 @@ class Packer(cloudpickle.Pickler, PicklerState):  # type: ignore[misc]
     def by_value(self, obj: Any) -> Any:
         """Reduces a function or class that the receiver cannot import."""
         if isinstance(obj, type):
-            return classes.correct(obj, super().reducer_override(obj))
+            return classes.reduce_ctypes(obj) or classes.correct(obj, super().reducer_override(obj))
         if type(obj) is CACHED:
             own = {name: vars(obj)[name] for name in vars(usage.watch_clears(obj)) if name != "cache_parameters"}
             return unpickling.cached, (obj.__wrapped__, obj.cache_parameters()), own

@@ -35,7 +35,7 @@ class Submission(NamedTuple):
     reserve: str = "{}"  # the result of placement.check, as JSON
     actor: int = 0  # the first result of the actor's constructor
     parent: int = 0  # the task that has submitted it
-    here: bool = False  # whether only the program's machine can run it
+    here: str = ""  # set if only the program's machine can run it; see PicklerState
     held: Any = None  # what else data needs in the program
     blob_bytes: int = 0  # of that
 

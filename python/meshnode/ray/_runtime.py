@@ -175,7 +175,7 @@ class Runtime:
         elif isinstance(actor, Actor):
             self._actors.call(process, actor, submission)
         else:
-            key = submission.reserve, submission.here
+            key = submission.reserve, bool(submission.here)
             if key not in self._groups:
                 self._groups[key] = Group(self._scheduler.new_placement(), submission)
             self._tasks.start(process, submission, self._groups[key], [])
