@@ -19,7 +19,7 @@ from fake_packages import build_wheel, install
 from packaging.markers import Marker
 
 from meshnode import MeshError
-from meshnode._caller import builds, conda_builds, indexes, uv_command, worker_platforms
+from meshnode._caller import builds, conda_builds, indexes, uv_builds, uv_command, worker_platforms
 from meshnode._client import connection
 from meshnode._jobs import command_submit, environment, program
 from meshnode._packages import distributions, markers, package_source, wheel_tags
@@ -29,6 +29,20 @@ MAC = wheel_tags.current()._replace(system="macOS", release=(14, 0), arch="arm64
 FOR_MAC, FOR_AMD, FOR_ARM = (
     f"py3-none-{platform}" for platform in ("macosx_11_0_arm64", "manylinux_2_28_x86_64", "manylinux_2_28_aarch64")
 )
+
+# Stands for "uv python install" of uv 0.7, which refuses later options such as --no-bin.
+OLDEST_UV = """#!/bin/sh
+while [ $# -gt 1 ]; do
+    case $1 in
+    python | install | --quiet) ;;
+    --color) shift ;;
+    --install-dir) directory=$2 && shift ;;
+    *) echo "error: unexpected argument '$1' found" >&2 && exit 2 ;;
+    esac
+    shift
+done
+echo "links=$UV_PYTHON_INSTALL_BIN" >"$directory/$1"
+"""
 
 
 def peer(name: str, arch: str, libc: str = "glibc-2.36", pythons: str = VERSION, **fields: Any) -> dict[str, Any]:
@@ -216,6 +230,26 @@ class TestFromMac(unittest.TestCase):
         self.assertEqual(self.plan(peer("server", "amd64")).problems, [])
         (self.site / "empty.py").write_text("patched = True")
         self.assertIn("your changes to empty.py", self.plan(peer("server", "amd64")).explain())
+
+    def test_the_oldest_supported_uv_installs_a_python(self) -> None:
+        uv = self.home / "uv"
+        uv.write_text(OLDEST_UV)
+        uv.chmod(0o755)
+        (worker,) = worker_platforms.among(members(peer("server", "amd64")), {})
+        with mock.patch.object(uv_command, "program", lambda: str(uv)):
+            uv_builds.install_python(worker.platform, str(self.home), "")
+        self.assertEqual((self.home / f"cpython-{VERSION}-linux-x86_64-gnu").read_text(), "links=0\n")
+
+    def test_only_other_machines_and_sandboxes_are_apart(self) -> None:
+        loopback, lan = "/ip4/127.0.0.1/tcp/1", "/ip4/192.0.2.1/tcp/1"
+        for fields, want in (
+            ({"addrs": [loopback]}, False),
+            ({"addrs": [loopback, lan]}, True),
+            ({"addrs": [lan], "self": True}, False),
+            ({"addrs": [loopback], "self": True, "sandbox": True}, True),
+        ):
+            (worker,) = worker_platforms.among(members(peer("server", "amd64", **fields)), {})
+            self.assertEqual(worker.is_apart, want, fields)
 
     def test_conda_variants_are_kept(self) -> None:
         (self.home / "conda-meta").mkdir()

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import importlib.util
 import os
 import subprocess
 import sys
@@ -10,7 +11,6 @@ import tempfile
 import textwrap
 import unittest
 from pathlib import Path
-from typing import ClassVar
 
 import machines
 
@@ -63,21 +63,36 @@ FILL = """
     os._exit(0)
 """
 
+# For each item of views, it prints what a task reads, what its write does, and what the next task reads.
+READ_AND_WRITE = """
+def read():
+    return float(view[1])
+def write():
+    view[1] = 4
+def attempt(pool):
+    try:
+        return pool.apply(write)
+    except meshnode.MeshError as e:
+        assert "only a copy of that shared memory" in str(e), e
+        return "failed"
+with meshnode.Pool(1) as pool:
+    for view in views:
+        view[1] = 3
+        print(pool.apply(read), attempt(pool), pool.apply(read))
+"""
+
 
 @unittest.skipUnless(machines.BINARY, "MESHNODE_BIN is not set")
 class InheritanceTest(unittest.TestCase):
-    flags: ClassVar[list[str]]
     root: Path
     laptop: Path
 
     @classmethod
     def setUpClass(cls) -> None:
-        if "--sandbox" in cls.flags and (refusal := machines.sandbox_refusal()):
-            raise unittest.SkipTest(refusal)
         stack = contextlib.ExitStack()
         cls.addClassCleanup(stack.close)
         cls.root = Path(stack.enter_context(tempfile.TemporaryDirectory()))
-        cls.laptop = stack.enter_context(machines.mesh(cls.root, cls.flags))
+        cls.laptop = stack.enter_context(machines.mesh(cls.root, machines.sandboxed()))
 
     def run_program(self, source: str, module: str = "", **variables: str) -> tuple[list[str], list[str]]:
         """Returns the lines of a program's standard output and error. module is the source of own.py."""
@@ -108,8 +123,6 @@ class InheritanceTest(unittest.TestCase):
 
 
 class TestSandboxed(InheritanceTest):
-    flags: ClassVar[list[str]] = ["--sandbox"]
-
     def test_ordinary_variables_travel(self) -> None:
         source = """
             import own
@@ -258,17 +271,56 @@ class TestSandboxed(InheritanceTest):
         self.assertEqual(output, ["(1.0, True) failed"] * 6 + ["1 0.0"], errors)
         self.assertNotIn("warning", "".join(errors))
 
+    def test_every_view_of_shared_memory_may_be_read_and_not_written(self) -> None:
+        source = """
+            import ctypes, mmap, multiprocessing, numpy
+            class Pair(ctypes.Structure):
+                _fields_ = [("items", ctypes.c_double * 2)]
+            views = (
+                numpy.frombuffer(meshnode.Array("d", 2).get_obj()),
+                numpy.ctypeslib.as_array(meshnode.RawArray(Pair, 2)[1].items),
+                numpy.lib.stride_tricks.as_strided(numpy.memmap("out", "d", "w+", shape=4), (2,), (16,)),
+                memoryview(mmap.mmap(-1, 16)).cast("d"),
+                multiprocessing.RawArray(Pair, 2)[1].items,
+                (ctypes.c_double * 2).from_buffer(mmap.mmap(-1, 16)),
+                (ctypes.c_double * 2)(),
+            )
+        """
+        got = self.run_program(textwrap.dedent(source) + READ_AND_WRITE)
+        self.expect(got, ["3.0 failed 3.0"] * 6 + ["3.0 None 4.0"])
+
+    def test_a_shared_tensor_may_be_read_and_not_written(self) -> None:
+        if importlib.util.find_spec("torch") is None:
+            print("NOT RUN: shared tensors, because PyTorch is not installed", file=sys.stderr)
+            return
+        source = """
+            import torch
+            views = (
+                torch.zeros(4).share_memory_()[2:],
+                torch.zeros(1 << 20).share_memory_(),
+                torch.nn.Linear(1, 2).share_memory().bias.requires_grad_(False),
+                torch.zeros(2).share_memory_().numpy(),
+                torch.zeros(2),
+            )
+            with meshnode.Pool(1) as pool:
+                pool.apply_async(torch.Tensor.zero_, (views[1],), error_callback=print).wait()
+        """
+        output, errors = self.run_program(textwrap.dedent(source) + READ_AND_WRITE)
+        self.assertRegex(output[0], "^a task has changed a shared tensor")
+        self.expect((output[1:], errors), ["3.0 failed 3.0"] * 4 + ["3.0 None 4.0"])
+
     def test_a_write_to_memory_that_a_worker_has_recreated_warns(self) -> None:
         module = """
-            import multiprocessing, numpy
+            import meshnode, multiprocessing, numpy
             count = multiprocessing.Value("i")
+            hosted = meshnode.Value("i")
             view = numpy.frombuffer(multiprocessing.RawArray("d", 2))
         """
         source = """
             import mmap, own
             memory = mmap.mmap(-1, 8)
             def fill(n):
-                memory[0] = own.count.value = own.view[1] = n
+                memory[0] = own.count.value = own.hosted.value = own.view[1] = n
             if __name__ == "__main__":
                 with meshnode.Pool(1) as pool:
                     pool.apply(fill, (0,))
@@ -276,7 +328,8 @@ class TestSandboxed(InheritanceTest):
                     pool.apply(fill, (1,))
         """
         got, errors = self.run_program(source, module)
-        warnings = (f"warning: a task has changed {name}, " for name in ("memory", "own.count", "own.view"))
+        names = ("memory", "own.count", "own.hosted", "own.view")
+        warnings = (f"warning: a task has changed {name}, " for name in names)
         self.expect((got, errors[:1] + sorted(errors[1:])), [], "unchanged", *warnings)
 
     def test_joblib(self) -> None:
@@ -301,6 +354,23 @@ class TestSandboxed(InheritanceTest):
                 pool.apply_async(len, (manager.dict(),), error_callback=print).wait()
         """
         self.assertRegex(self.run_program(source)[0][0], r"^cannot reach a manager .* use meshnode.Manager\(\)")
+
+    def test_an_error_names_what_only_this_machine_has(self) -> None:
+        source = """
+            import multiprocessing.shared_memory
+            from meshnode import shared_memory
+            blocks = [module.SharedMemory(None, True, 8) for module in (shared_memory, multiprocessing.shared_memory)]
+            with multiprocessing.Manager() as manager, meshnode.Pool(1) as pool:
+                for value in manager.dict(), multiprocessing.RawValue("i"), *blocks:
+                    pool.apply_async(id, (value,), error_callback=lambda e: print(str(e).splitlines()[-1])).wait()
+            for block in blocks:
+                block.unlink()
+        """
+        causes = ("uses a manager of", "uses a RawValue", "uses a block of shared_memory", "cannot open a SharedMemory")
+        output, errors = self.run_program(source)
+        self.assertEqual((len(output), errors), (len(causes), []), output)
+        for line, cause in zip(output, causes):
+            self.assertIn(cause, line)
 
 
 class TestOnThisMachine(InheritanceTest):

@@ -41,6 +41,7 @@ class Build:
 
     def __init__(self, workers: Sequence[Worker] = ()) -> None:
         self.workers = workers
+        self.candidates: Sequence[Worker] = ()  # all that for_mesh has considered
         self.platform = min((worker.platform for worker in workers), default=wheel_tags.current())  # the oldest
         self.packages: dict[str, Distribution] = {}
         self.dropped: set[str] = set()  # the distributions without a build that only this machine's platform needs
@@ -109,7 +110,9 @@ def for_mesh(needs: Needs, require: Mapping[str, Any]) -> Build:
     """Is like plan for the workers that meet a requirement."""
     if "MESHNODE_INSIDE" in os.environ:  # a worker passes on what it has, and downloads nothing
         return Build()
-    build = plan(needs, worker_platforms.capable(require))
+    candidates = worker_platforms.capable(require)
+    build = plan(needs, candidates)
+    build.candidates = candidates
     if build.defies_listing:
         raise MeshError(build.explain())
     if build.conda:

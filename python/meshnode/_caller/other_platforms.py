@@ -28,6 +28,7 @@ class Supplier:
         self._offer = offer
         self._left_out: set[str] = set()
         self._built: dict[Platform, FileSet] = {}  # the interpreters that were offered in place of this program's
+        self.expects_workers_apart = False  # whether offer_interpreter has seen any that do not share this machine
 
     def inline(self) -> dict[str, Callable[..., None]]:
         """Returns the handlers that may wait for a download, which must not delay other workers."""
@@ -49,6 +50,7 @@ class Supplier:
         needs = builds.Needs({}, offer)  # a worker asks for each package that it imports
         build = builds.Build() if here else builds.for_mesh(needs, require)
         build.warn()
+        self.expects_workers_apart = any(worker.is_apart for worker in build.candidates)
         if built := build.offer():
             if build.platform not in self._built:
                 self._built[build.platform] = build.installation().read()

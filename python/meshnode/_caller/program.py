@@ -144,6 +144,8 @@ class Program:
             start = command(environment, *self._supplier.offer_interpreter(settings.reserve, bool(here)))
         else:
             start = command(environment)
+        if self._supplier.expects_workers_apart:
+            self._variables.prepare()
         options = Options(
             start, files, workers, settings.process, bool(here), settings.reserve, settings.secrets, settings.name
         )
@@ -193,7 +195,6 @@ class Program:
             raise
         if self._initial.data:  # as in multiprocessing, a worker takes no task until its initializer has returned
             session.set_first_call(WARM_UP)
-        self._variables.prepare(connection.directory)
         return session
 
     def largest_barrier(self, call: Packed) -> int:
@@ -276,9 +277,12 @@ class Program:
                 self._remote.add(link)
             self._initializing.add(link)
         link.on_close(lambda: self._left(link))
+        withheld: dict[str, str] = {}
         if where == machine():
             self._unfiltered.add(link)
-        passed, withheld = (self._variables.candidates, {}) if where == machine() else self._variables.divide()
+            passed = self._variables.candidates
+        else:
+            passed, withheld = self._variables.divide()
         if self._settings.on_start is not None:
             self._settings.on_start(link, pid)
         process: Any = multiprocessing.process

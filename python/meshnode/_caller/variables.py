@@ -10,17 +10,16 @@ from __future__ import annotations
 import contextlib
 import os
 import threading
-from collections.abc import Container, Mapping
+from collections.abc import Container, Iterable, Mapping
 from typing import NamedTuple
 
-from .._client import api, connection, receiver_process
+from .._client import receiver_process
 from .._packages import modules
 from .._pickling import origins
 from .._pickling.unpickling import Bundle
 from .._system import variables
 from .._system.output import first_few, report_once
 from .._system.variables import CREDENTIAL, OF_MACHINE, ORDINARY, UNKNOWN
-from ..errors import MeshError
 
 # A notebook's kernel sets it to a module that draws into the notebook.
 _NEVER = ("MPLBACKEND",)
@@ -51,8 +50,9 @@ class Selection:
     """
 
     def __init__(self, sends_all: bool, reserved: Container[str]) -> None:
-        present = {n: v for n, v in os.environ.items() if sends_all and n not in reserved and n not in _NEVER}
-        self.candidates = {name: value for name, value in present.items() if _may_pass_on(name)}
+        environment = os.environ if sends_all else {}
+        present = {name: value for name, value in environment.items() if name not in reserved and name not in _NEVER}
+        self.candidates = {name: present[name] for name in _passable(present)}
         # By name, the kinds of those that the filter will not see.
         self._excluded = {name: kind for name, kind in variables.withheld.items() if sends_all and name not in reserved}
         if variables.inherited is None:
@@ -60,14 +60,12 @@ class Selection:
             self._excluded.update(dict.fromkeys(unknown, UNKNOWN))
         self._reported: set[str] = set()
 
-    def prepare(self, directory: str) -> None:
-        """Asks the filter while the workers start, if the node in directory has any that will need its verdicts."""
+    def prepare(self) -> None:
+        """Asks the filter in the background, so that divide need not wait for its process to start."""
 
         def ask() -> None:
-            with contextlib.suppress(OSError, MeshError):  # divide asks again, and reports it
-                workers = api.workers(connection.ask(directory, "/v1/peers") or ())
-                if any(peer.get("sandbox") or not peer["self"] for peer in workers):
-                    _ask(unknown)
+            with contextlib.suppress(OSError):  # divide asks again, and reports it
+                _ask(unknown)
 
         unknown = {n: v for n, v in _unapproved(self.candidates).items() if (n, v) not in _verdicts}
         if unknown:
@@ -116,15 +114,16 @@ class Selection:
             report_once(("missed", name), f"warning: a task has read the variable {name}, which {_REASONS[kind]}")
 
 
-def _may_pass_on(name: str) -> bool:
+def _passable(names: Iterable[str]) -> list[str]:
     """Leaves out what a node has given to this process, since a secret may have any name and value."""
-    if name.startswith("MESHNODE_"):
-        return False
+    own = [name for name in names if not name.startswith("MESHNODE_")]
     if variables.inherited is not None:
-        return name in variables.inherited
+        return [name for name in own if name in variables.inherited]
     if "MESHNODE_JOB" in os.environ and variables.SECRET_NAMES in os.environ:
-        return name not in os.environ[variables.SECRET_NAMES].split(",")
-    return "MESHNODE_JOB" not in os.environ and "MESHNODE_INSIDE" not in os.environ
+        secrets = os.environ[variables.SECRET_NAMES].split(",")
+        return [name for name in own if name not in secrets]
+    is_task = "MESHNODE_JOB" in os.environ or "MESHNODE_INSIDE" in os.environ
+    return [] if is_task else own
 
 
 def _is_librarys(name: str, value: str) -> bool:

@@ -28,6 +28,8 @@ _USUAL = {"linux": "glibc-2.28", "darwin": "macOS-14.0"}
 # The values of protocol.Obstacle with which a member may run a job, now or later.
 _POSSIBLE = frozenset(("", "busy", "offline", "unknown"))
 
+_LOOPBACK = ("/ip4/127.", "/ip6/::1/")
+
 # Seconds for which a member that has just started may take to say what it offers, and between two checks.
 _REPORT_WAIT, _REPORT_POLL = 3, 0.1
 
@@ -42,6 +44,7 @@ class Worker(NamedTuple):
     slots: int
     ready: bool  # it takes tasks now
     has_unknown_python: bool = False  # its PATH has one whose name does not tell its version
+    is_apart: bool = False  # its tasks probably run on another machine, or in a sandbox
 
     def is_like_this_machine(self) -> bool:
         here = wheel_tags.current()
@@ -109,7 +112,10 @@ def _describe(peer: Mapping[str, Any], in_image: bool) -> Worker:
     lacks_python = not peer["self"] and VERSION not in pythons
     resting = peer.get("draining") or peer.get("paused")
     ready = peer["state"] == "alive" and bool(peer["kinds"]) and not resting
-    return Worker(peer["name"], labels, _platform(values), lacks_python, peer["slots"], ready, "unknown" in pythons)
+    is_near = peer["self"] or all(address.startswith(_LOOPBACK) for address in peer.get("addrs") or ())
+    is_apart = bool(peer.get("sandbox")) or not is_near
+    platform = _platform(values)
+    return Worker(peer["name"], labels, platform, lacks_python, peer["slots"], ready, "unknown" in pythons, is_apart)
 
 
 def _platform(values: Mapping[str, str]) -> Platform:

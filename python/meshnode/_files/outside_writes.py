@@ -7,7 +7,6 @@ that it passes to subprocesses. What a compiled library writes there is found on
 
 from __future__ import annotations
 
-import fnmatch
 import os
 import re
 import sys
@@ -56,6 +55,8 @@ def is_state(name: str, is_directory: bool, is_for_tools: bool) -> bool:
     """
     if is_directory and is_for_tools:
         return True
+    import fnmatch  # most workers do not need this module
+
     return any(fnmatch.fnmatchcase(name, pattern) for pattern in TEMPORARY_NAMES)
 
 

@@ -46,8 +46,12 @@ class Configuration(NamedTuple):
     captures_warnings: bool
 
 
+_LEVEL_NAMES = {0: "NOTSET", 10: "DEBUG", 20: "INFO", 30: "WARNING", 40: "ERROR", 50: "CRITICAL"}
+_DEFAULT = Configuration([_Logger("", 30, True, False, [])], _LEVEL_NAMES, 0, False)
+
+
 class Handlers:
-    """The program's side. configuration is None if the program does not use logging."""
+    """The program's side. configuration is None if the program has not configured logging."""
 
     def __init__(self) -> None:
         self._handlers: list[logging.Handler] = []
@@ -60,7 +64,9 @@ class Handlers:
         described = [self._describe(logger) for logger in loggers]
         changed = [logger for logger in described if logger[1:] != (module.NOTSET, True, False, [])]
         captures = module._warnings_showwarning is not None
-        self.configuration = Configuration(changed, dict(module._levelToName), module.root.manager.disable, captures)
+        configuration = Configuration(changed, dict(module._levelToName), module.root.manager.disable, captures)
+        if configuration != _DEFAULT:
+            self.configuration = configuration
 
     def _describe(self, logger: Any) -> _Logger:
         handlers = []

@@ -59,9 +59,8 @@ def reduce(packer: Any, obj: Any) -> Any:
 
 
 def reduce_storage(obj: Any) -> Any:
-    """Returns a reduce value for the storage of a shared PyTorch tensor, or NotImplemented for any other object."""
-    kind = type(obj)
-    if kind.__module__ != "torch.storage" or kind.__name__ not in ("TypedStorage", "UntypedStorage"):
+    """Returns a reduce value for an object of torch.storage, or NotImplemented unless it is a shared tensor's."""
+    if type(obj).__name__ not in ("TypedStorage", "UntypedStorage"):
         return NotImplemented
     storage = getattr(obj, "_untyped_storage", obj)  # the public methods of a TypedStorage print a warning
     if not _is_shared_storage(storage):

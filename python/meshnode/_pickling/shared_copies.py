@@ -9,7 +9,7 @@ import mmap
 import os
 import sys
 import weakref
-from typing import Any, Callable, NamedTuple
+from typing import Any, Callable
 
 from .._system.machine import node_name
 from .._system.output import report
@@ -22,10 +22,11 @@ _PRESENT_OR_SWAPPED, _OF_FILE = 0xC0, 0x20
 _UNWRITTEN = bytes(flags for flags in range(256) if flags & _OF_FILE or not flags & _PRESENT_OR_SWAPPED)
 
 
-class _Copy(NamedTuple):
-    label: str
-    user: Callable[[], Any]  # returns None once no task can reach the copy
-    undo: Callable[[], bool]  # restores the contents, and reports whether they had been written
+class _Copy:
+    def __init__(self, label: str, user: Any, undo: Callable[[], bool]) -> None:
+        self.label = label
+        self.user = weakref.ref(user)  # returns None once no task can reach the copy
+        self.undo = undo  # restores the contents, and reports whether they had been written
 
 
 _copies: list[_Copy] = []
@@ -50,10 +51,10 @@ def watch(label: str, user: Any, memory: memoryview) -> None:
     """
     mapping = memory.obj
     if isinstance(mapping, mmap.mmap) and not is_shared(mapping) and _has_written_page(mapping) is False:
-        _copies.append(_Copy(label, weakref.ref(user), lambda: _undo_pages(mapping)))
+        _copies.append(_Copy(label, user, lambda: _undo_pages(mapping)))
     else:
         original = bytearray(memory)
-        _copies.append(_Copy(label, weakref.ref(user), lambda: _undo_bytes(memory, original)))
+        _copies.append(_Copy(label, user, lambda: _undo_bytes(memory, original)))
 
 
 def watch_recreated(name: str, memory: Any) -> None:

@@ -20,7 +20,7 @@ import types
 from collections.abc import Mapping
 from typing import Any, Callable, NamedTuple
 
-from . import blob_cache, fingerprints, memmaps, usage
+from . import blob_cache, fingerprints, usage
 
 MAIN = "__main__"
 BUNDLE = struct.Struct(">Q")  # precedes a call: the number of its bundle, or 0
@@ -167,6 +167,8 @@ class Received:
                 return
             main[name] = self._create(d)
             if d.recipe:
+                from . import memmaps  # most workers do not need this module
+
                 memmaps.watch_recreated(name, main[name])
             self.versions[name], self._given[name] = d, (main[name], _mark(main[name]))
             self.faults.pop(name, None)

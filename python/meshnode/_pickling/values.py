@@ -20,7 +20,7 @@ from typing import Any, Callable, Optional
 
 import cloudpickle
 
-from . import classes, imported, memmaps, standard, unpickling, usage
+from . import classes, imported, standard, unpickling, usage
 from .pickler_state import PicklerState, ResourceReducer
 from .split_pickles import Call as Call
 from .unpickling import INTRINSIC, MAIN, received
@@ -31,6 +31,8 @@ CODE_TYPES = (type, types.FunctionType, types.ModuleType, CACHED)
 
 # Functions that are known to be importable, which saves much of the time that a tiny call takes.
 _IN_EVERY_CALL = frozenset({unpickling.in_main, unpickling.mapped, unpickling.star_mapped})
+
+_STORAGES = "torch.storage"
 
 # Receives the pickler and an object, and returns a reduce value or NotImplemented.
 Reducer = Optional[Callable[[Any, Any], Any]]
@@ -99,11 +101,17 @@ class Packer(cloudpickle.Pickler, PicklerState):  # type: ignore[misc]
         if kind is io.TextIOWrapper and obj not in (sys.stdout, sys.stderr):
             return self.open_file(obj)
         reduced = self._reducer(self, obj) if self._reducer else NotImplemented
-        if reduced is NotImplemented and self.is_inherited:
-            reduced = memmaps.reduce(self, obj)
-        if reduced is NotImplemented and (self.is_inherited or self.blobs is not None):
-            reduced = memmaps.reduce_storage(obj)  # PyTorch also shares the arguments of a pool's task
+        if reduced is NotImplemented and _may_view_memory(kind):
+            reduced = self._reduce_shared_memory(obj)
         return standard.reduce(self, obj) if reduced is NotImplemented else reduced
+
+    def _reduce_shared_memory(self, obj: Any) -> Any:
+        from . import memmaps  # most programs do not need this module
+
+        if type(obj).__module__ == _STORAGES:
+            is_for_pool = self.is_inherited or self.blobs is not None  # PyTorch also shares the arguments of a task
+            return memmaps.reduce_storage(obj) if is_for_pool else NotImplemented
+        return memmaps.reduce(self, obj) if self.is_inherited else NotImplemented
 
     def by_name(self, name: str) -> bool:
         """Reports whether to pickle a function or class of the main module by name."""
@@ -198,6 +206,11 @@ def pack_message(value: Any, resource_reducer_for: ResourceReducerFor) -> tuple[
         wrapped = Call(unpickling.message, uses, number, data)
         data = pickle.dumps(wrapped, pickle.HIGHEST_PROTOCOL)
     return data, packer.held
+
+
+def _may_view_memory(kind: type) -> bool:
+    """Reports whether a type is a memoryview, is NumPy's, is a storage of PyTorch, or is derived from one of ctypes."""
+    return kind is memoryview or kind.__module__ in ("numpy", "numpy.rec", _STORAGES) or hasattr(kind, "_b_base_")
 
 
 def is_code(value: Any) -> bool:

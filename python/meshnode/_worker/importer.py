@@ -24,7 +24,7 @@ from typing import Any, Callable
 from .._files.lookups import ENVIRONMENT
 from .._packages import modules
 from .._packages.modules import Location
-from .._pickling import memmaps, origins
+from .._pickling import origins
 from .._pickling.unpickling import Changes, received
 from .._system.machine import identity
 from .changes import follower
@@ -164,6 +164,8 @@ class _Loader(origins.Loader):
     def exec_module(self, module: ModuleType) -> None:
         with follower.importing(self.name):
             super().exec_module(module)
+        from .._pickling import memmaps  # a program without modules of its own does not need it
+
         for name, value in list(vars(module).items()):
             memmaps.watch_recreated(f"{self.name}.{name}", value)
 

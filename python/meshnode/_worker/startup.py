@@ -9,7 +9,7 @@ import sys
 from types import ModuleType
 from typing import TYPE_CHECKING
 
-from .._pickling import library_settings, log_records, origins, unpickling
+from .._pickling import library_settings, origins, unpickling
 from .._sync import shares
 from .._system import sandbox
 from .._system.machine import identity, node_name
@@ -50,6 +50,8 @@ def apply(link: Link, welcome: Welcome, mirror: importer.Mirror) -> None:
     importer.AfterImport("multiprocessing.process", lambda process: _identify(process, link, welcome)).install()
     library_settings.write(welcome.settings, lambda name, then: importer.AfterImport(name, then).install())
     if (logs := welcome.logging) is not None:
+        from .._pickling import log_records
+
         importer.AfterImport("logging", lambda module: log_records.forward(module, logs, link, welcome.title)).install()
         if logs.captures_warnings:
             importlib.import_module("logging")
