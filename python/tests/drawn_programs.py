@@ -231,8 +231,10 @@ class Interface(NamedTuple):
     end: str
 
 
+REPLACES_WORKERS = ", maxtasksperchild=9"
+
 _POOL = Interface(
-    "pool = mp.Pool(<<1|2|2|2, maxtasksperchild=9>>)",
+    f"pool = mp.Pool(<<1|2|2|2{REPLACES_WORKERS}>>)",
     "<<pool.map(function, ITEMS)|pool.map(function, ITEMS, 1)|list(pool.imap(function, ITEMS))"
     "|sorted(pool.imap_unordered(function, ITEMS), key=repr)|pool.starmap(function, [(i,) for i in ITEMS])"
     "|[result.get() for result in [pool.apply_async(function, (i,)) for i in ITEMS]]>>",

@@ -150,6 +150,8 @@ class TestDifferential(unittest.TestCase):
             source = program.source.replace("MODULE", module)
             if module == "multiprocessing":  # which most scripts on Linux were written for
                 source = source.replace(" as mp\n", " as mp; mp.set_start_method('fork')\n")
+                # It forks replacements from another thread, so they would lack the context of decimal and of NumPy.
+                source = source.replace(drawn_programs.REPLACES_WORKERS, "")
             for file, text in {**drawn_programs.FILES, "main.py": source}.items():
                 (root / "project" / file).write_text(text)
             environment = {

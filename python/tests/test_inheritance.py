@@ -303,7 +303,7 @@ class TestSandboxed(InheritanceTest):
                 torch.zeros(2),
             )
             with meshnode.Pool(1) as pool:
-                pool.apply_async(torch.Tensor.zero_, (views[1],), error_callback=print).wait()
+                pool.apply_async(torch.Tensor.add_, (views[1], 1), error_callback=print).wait()
         """
         output, errors = self.run_program(textwrap.dedent(source) + READ_AND_WRITE)
         self.assertRegex(output[0], "^a task has changed a shared tensor")
@@ -354,6 +354,17 @@ class TestSandboxed(InheritanceTest):
                 pool.apply_async(len, (manager.dict(),), error_callback=print).wait()
         """
         self.assertRegex(self.run_program(source)[0][0], r"^cannot reach a manager .* use meshnode.Manager\(\)")
+
+    def test_the_missing_directory_of_a_database_is_named(self) -> None:
+        source = """
+            import sqlite3
+            os.mkdir("results")
+            with meshnode.Pool(1) as pool:
+                for path in "results/new.db", os.path.abspath("results/new.db"):
+                    pool.apply_async(sqlite3.connect, (path,), error_callback=print).wait()
+        """
+        warnings = "did not find results, which was not sent", "did not find /.*/results, which was not sent"
+        self.expect(self.run_program(source), ["unable to open database file"] * 2, *warnings)
 
     def test_an_error_names_what_only_this_machine_has(self) -> None:
         source = """

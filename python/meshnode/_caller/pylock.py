@@ -127,6 +127,9 @@ def install(entry: Entry, worker: Platform, access: Access, is_compiled: bool = 
     command = ["install", "--quiet"]
     if is_compiled or entry.has("wheels"):  # its source would be compiled for this machine
         command += ["--only-binary", ":all:"]
+    local_files = _local_files(entry)
+    if local_files:  # uv 0.7 would take a rebuilt wheel from its cache
+        command += ["--refresh-package", entry.name]
     variables = {"UV_EXTRA_INDEX_URL": access.indexes} if access.indexes else {}
 
     def fill(directory: str, final: str) -> None:
@@ -134,7 +137,7 @@ def install(entry: Entry, worker: Platform, access: Access, is_compiled: bool = 
             uv_command.run_for(worker, [*command, "--prefix", directory, "-r", path], access.directory, **variables)
         _detach_scripts(os.path.join(directory, "bin"))
 
-    prefix = downloads.obtain(str(entry), worker, ascii([entry.text, _local_files(entry)]), fill)
+    prefix = downloads.obtain(str(entry), worker, ascii([entry.text, local_files]), fill)
     built = distributions.read_all(glob.glob(f"{glob.escape(prefix)}/lib*/*/site-packages")).get(entry.name)
     if built is None or not wheel_tags.supports(worker, wheel_tags.current(), built.tags):
         raise UnavailableError("uv found no build that the node can run")

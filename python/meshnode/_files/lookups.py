@@ -113,9 +113,16 @@ class Lookups:
             self._miss(name)
         elif event in _LISTINGS and not (name.startswith(("/", "~/")) and _is_listable(path)):
             self._miss(name + "/")
+        if event == "sqlite3.connect":
+            self._look_for_directory(os.path.dirname(path))
         if event == "open":
             with contextlib.suppress(OSError, EOFError):  # the task's own call reports those
                 self.opened(name, flags)
+
+    def _look_for_directory(self, path: Any) -> None:
+        """SQLite's error for a database in a missing directory names no path."""
+        if (name := self._name(path)) and not posix.access(path, os.F_OK):
+            self._miss(name)
 
     def _look_for_arguments(self, paths: list[str]) -> None:
         missed = collectors[self]
