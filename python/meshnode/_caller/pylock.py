@@ -128,8 +128,8 @@ def install(entry: Entry, worker: Platform, access: Access, is_compiled: bool = 
     if is_compiled or entry.has("wheels"):  # its source would be compiled for this machine
         command += ["--only-binary", ":all:"]
     local_files = _local_files(entry)
-    if local_files:  # uv 0.7 would take a rebuilt wheel from its cache
-        command += ["--refresh-package", entry.name]
+    if local_files and entry.has("wheels"):  # uv 0.7 would take a rebuilt wheel from its cache
+        command.append("--no-cache")
     variables = {"UV_EXTRA_INDEX_URL": access.indexes} if access.indexes else {}
 
     def fill(directory: str, final: str) -> None:
