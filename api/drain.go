@@ -60,6 +60,9 @@ type DrainStatus struct {
 	// Copies is the lowest number of other nodes that hold any of the held roots.
 	Copies int  `json:"copies"`
 	Left   bool `json:"left"` // the node is now leaving the mesh
+	// Jobs counts the waiting and ended jobs on this node's disk, and JobsDone those that DrainLedger has dealt with.
+	Jobs     int `json:"jobs,omitempty"`
+	JobsDone int `json:"jobs_done,omitempty"`
 	// Verified is the number of bytes that were read and hashed in the copies on other nodes.
 	Verified int64 `json:"verified,omitempty"`
 	// Lacking is the size of the copies that could not be made.

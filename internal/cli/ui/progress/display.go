@@ -283,6 +283,9 @@ func drainText(st api.DrainStatus) string {
 	case api.DrainTasks:
 		return "refusing new work" + drainWaitText(st.Running, st.Unheard)
 	case api.DrainLedger:
+		if st.JobsDone < st.Jobs {
+			return fmt.Sprintf("handing over job state, %d of %s", st.JobsDone, quantity.Count(st.Jobs, "job"))
+		}
 		return "handing over job state" + drainWaitText(0, st.Unheard)
 	case api.DrainData:
 		if st.Roots == 0 {

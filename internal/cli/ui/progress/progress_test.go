@@ -196,6 +196,7 @@ func TestDrainTextOmitsZeroCounts(t *testing.T) {
 		{api.DrainStatus{Phase: api.DrainTasks, Running: 2}, "refusing new work, waiting for 2 tasks to finish"},
 		{api.DrainStatus{Phase: api.DrainTasks, Running: 1, Unheard: 3}, "refusing new work, waiting for 1 task to finish and 3 messages to be acknowledged"},
 		{api.DrainStatus{Phase: api.DrainLedger}, "handing over job state"},
+		{api.DrainStatus{Phase: api.DrainLedger, Jobs: 90, JobsDone: 40}, "handing over job state, 40 of 90 jobs"},
 		{api.DrainStatus{Phase: api.DrainLedger, Unheard: 1}, "handing over job state, waiting for 1 message to be acknowledged"},
 	} {
 		if got := drainText(tt.status); got != tt.want {

@@ -285,7 +285,10 @@ func (d *drain) run(ctx context.Context) error {
 	if err := d.sendLedgers(ctx); err != nil {
 		return err
 	}
-	stranded, whyStranded := d.Worker.HandOverJobs(ctx, !d.options.Last, func(int, int) { d.report(d.status) })
+	stranded, whyStranded := d.Worker.HandOverJobs(ctx, !d.options.Last, func(done, total int) {
+		d.status.JobsDone, d.status.Jobs = done, total
+		d.report(d.status)
+	})
 	if stranded == 0 && whyStranded != nil {
 		return fmt.Errorf("draining the node: %w", whyStranded)
 	}
