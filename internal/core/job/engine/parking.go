@@ -298,6 +298,7 @@ func (p *parking) unload(j *job, place backlog.Place) {
 	}
 	p.loop.remove(id)
 	p.Park(p.at, id, place)
+	p.Logger.Debug("job parked", "job", id)
 }
 
 // awaitMilestone returns the channel for the next milestone of a parked job.
