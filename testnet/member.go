@@ -17,6 +17,7 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/meshnode/meshnode/internal/base/tuning"
 	"github.com/meshnode/meshnode/internal/core/net/simnet"
 	"github.com/meshnode/meshnode/internal/feature/commands/released"
 	"github.com/meshnode/meshnode/node"
@@ -97,6 +98,7 @@ func (t *Net) nodeConfig(m *member, token string) node.Config {
 			Skew:  func() time.Duration { return time.Duration(m.skew.Load()) },
 			Watch: func(id peer.ID, s node.PeerState) { t.events.observe(m.num, id, s) },
 
+			Window:    tuning.Of(&t.cfg).Window,
 			AwaitWake: func(ctx context.Context) { t.awaitWake(ctx, m) },
 		},
 	}

@@ -48,6 +48,7 @@ import (
 
 	"github.com/meshnode/meshnode/internal/base/fanout"
 	"github.com/meshnode/meshnode/internal/base/machine"
+	"github.com/meshnode/meshnode/internal/base/tuning"
 	"github.com/meshnode/meshnode/internal/core/net/simnet"
 	"github.com/meshnode/meshnode/internal/feature/subprocess"
 	"github.com/meshnode/meshnode/node"
@@ -122,7 +123,12 @@ type Config struct {
 	// nodes notice a hung node after about ten seconds; on real sockets, that time grows in
 	// proportion to the number of nodes.
 	Brisk bool
+
+	limits
 }
+
+// limits are the settings that only this module's tests can change.
+type limits = tuning.Holder
 
 // Link describes the network path from one node to another. The zero value has no delay and
 // unlimited bandwidth.
