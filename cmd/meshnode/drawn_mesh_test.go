@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/meshnode/meshnode/internal/base/lifetime"
+	"github.com/meshnode/meshnode/internal/base/tuning"
 	"github.com/meshnode/meshnode/internal/cli/node/config"
 	"github.com/meshnode/meshnode/internal/cli/node/daemon"
 	"github.com/meshnode/meshnode/internal/server/nodeapi"
@@ -56,6 +57,7 @@ type simulation struct {
 	indexes map[string]int // of the story's nodes in net
 	stderr  *os.File       // that of all commands
 	cut     map[int]bool
+	parked  sync.Map // its keys are the IDs of the jobs that any node has parked
 	*simulatedPrograms
 
 	mu      sync.Mutex
@@ -109,6 +111,8 @@ func (s *simulation) configure(st story.Story) testnet.Config {
 	if slices.ContainsFunc(st.Nodes(), func(op story.Op) bool { return op.Has(story.Far) }) {
 		cfg.Regions = 2
 	}
+	tuning.Of(&cfg).Window = st[0].Number(story.Window, 0)
+	cfg.Logger = func(int) *slog.Logger { return slog.New(parkingLog{&s.parked}) }
 
 	for _, op := range st.Nodes() {
 		i := cfg.Nodes
@@ -136,6 +140,33 @@ func (s *simulation) configure(st story.Story) testnet.Config {
 		}
 	}
 	return cfg
+}
+
+// parkingLog is a slog.Handler that only collects the IDs of parked jobs.
+type parkingLog struct{ jobs *sync.Map }
+
+func (l parkingLog) Enabled(_ context.Context, level slog.Level) bool {
+	return level == slog.LevelDebug
+}
+
+func (l parkingLog) WithAttrs([]slog.Attr) slog.Handler { return l }
+func (l parkingLog) WithGroup(string) slog.Handler      { return l }
+
+func (l parkingLog) Handle(_ context.Context, r slog.Record) error {
+	if r.Message != "job parked" {
+		return nil
+	}
+	for attr := range r.Attrs {
+		if attr.Key == "job" {
+			l.jobs.Store(attr.Value.String(), true)
+		}
+	}
+	return nil
+}
+
+func (s *simulation) WasParked(id string) bool {
+	_, ok := s.parked.Load(id)
+	return ok
 }
 
 func (s *simulation) node(name string) *node.Node { return s.net.Node(s.indexes[name]) }

@@ -31,6 +31,8 @@ type Simulation interface {
 	Map(ctx context.Context, j *model.Job) (indexes []string, err error)
 	// History returns all runs and samples so far.
 	History() ([]model.Run, []model.Sample)
+	// WasParked reports whether any node has moved a job from memory to its disk while the job waited.
+	WasParked(id string) bool
 	// Blocks returns the number of blocks that a node stores.
 	Blocks(node string) int64
 }

@@ -24,6 +24,8 @@ type Report struct {
 	Met      []story.Pair // of the operations that had an effect
 	// Ended counts the jobs that were seen to end, and Exact those whose whole result was that of a local run.
 	Ended, Exact int
+	// Parked has the words of each job that has waited on a disk.
+	Parked [][]story.Word
 }
 
 type player struct {
@@ -78,6 +80,9 @@ func (p *player) countJobs() {
 		}
 		if j.WasExact() {
 			p.report.Exact++
+		}
+		if p.simulation != nil && p.simulation.WasParked(j.ID) {
+			p.report.Parked = append(p.report.Parked, j.Op.Words())
 		}
 	}
 }

@@ -98,7 +98,7 @@ type generator struct {
 // pairs hardly ever meet while all features compete for a story's few operations.
 func Draw(d Driver, seed uint64) Story {
 	g := &generator{rand: rand.New(rand.NewPCG(seed, uint64(len(d)))), size: sizes[d]}
-	g.enable(d.Features())
+	g.enable(slices.DeleteFunc(d.Features(), func(w Word) bool { return w == Window }))
 	g.drawFiles()
 	g.drawNodes()
 	for range g.users {
@@ -115,6 +115,9 @@ func Draw(d Driver, seed uint64) Story {
 	}
 	if g.has(Expire) && g.chance(0.5) {
 		g.add(Op{Verb: Expire, Target: "9600h"})
+	}
+	if slices.Contains(d.Features(), Window) {
+		g.drawWindow(seed)
 	}
 	return g.story
 }

@@ -23,6 +23,7 @@ const (
 	Lite    Word = "lite"    // it has no feature, and so runs only Go functions
 	Sandbox Word = "sandbox" // it confines commands
 	Release Word = "release" // it runs the latest release, and no user works there
+	Window  Word = "window"  // =N, on the first node: all nodes load only N jobs of each queue, and park the others
 )
 
 // These verbs start a job. The target is the job's name, and the steps are its program.
@@ -133,7 +134,7 @@ const (
 
 // The features are the words that a seed may enable, and whose pairs are counted.
 var (
-	nodeOptions  = []Word{Slots, Laptop, Guest, Far, GPUs, Quota, Lite, Sandbox, Release}
+	nodeOptions  = []Word{Slots, Laptop, Guest, Far, GPUs, Quota, Lite, Sandbox, Release, Window}
 	jobKinds     = []Word{Script, Service, Schedule, Each, Call, Map, Crowd}
 	sequels      = []Word{Again, Retry, Update}
 	retryOptions = []Word{Fixed, Replace, Resume}
@@ -155,7 +156,7 @@ var (
 var lacks = map[Driver][]Word{
 	InMesh: {Sandbox, Release, Restart},
 	InProject: {
-		Far, GPUs, Quota, Lite, Service, Schedule, Call, Map, Update, GPU, Ranks, Copies, Word(program.Flaky),
+		Window, Far, GPUs, Quota, Lite, Service, Schedule, Call, Map, Update, GPU, Ranks, Copies, Word(program.Flaky),
 		Durable, Nested,
 		Put, Trash, Restore, Set, Expire, Cut, Suspend, Break, Join, Drain, Lose,
 	},
