@@ -74,6 +74,30 @@ func oneWorker(slots int) testnet.Config {
 	return testnet.Config{Nodes: 3, Slots: slots, Roles: map[int][]string{1: roles, 2: roles}}
 }
 
+// TestParkedJobsNeedNoTakeoverInACalmMesh checks the whole of a queue. Its first jobs meet a node that has been idle
+// since the members last changed, and at its end the leaders run out of parked jobs one after the other.
+func TestParkedJobsNeedNoTakeoverInACalmMesh(t *testing.T) {
+	t.Parallel()
+	const rounds, each = 3, 9
+	withWindowOfOne(t, oneWorker(1), func(t *testing.T, m windowMesh) {
+		time.Sleep(20 * time.Second)
+		for round := range rounds {
+			name := func(i int) string { return fmt.Sprintf("job-%d-%d", round, i) }
+			for i := range each {
+				m.submit(0, 1, m.script(name(i), 1, 2*time.Second))
+			}
+			time.Sleep(40 * time.Second)
+
+			for i := 1; i < each; i++ {
+				before, run := m.awaitRuns(t, name(i-1), 1)[0], m.awaitRuns(t, name(i), 1)[0]
+				if gap := run.began.Sub(before.ended); gap < 0 || gap > time.Second {
+					t.Errorf("%s does not follow %s", run, before)
+				}
+			}
+		}
+	})
+}
+
 func TestParkedJobsKeepTheirReservations(t *testing.T) {
 	t.Parallel()
 	const wide, narrow = 6, 8

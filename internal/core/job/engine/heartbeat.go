@@ -52,7 +52,7 @@ func (hb *heartbeater) sendAll(now time.Time) {
 	hb.addPreparations(now, out)
 	hb.addCoordinated(now, out)
 	if parking := &hb.loop.parking; !parking.isWaking(now) {
-		for _, id := range parking.Followers(parking.at) {
+		for _, id := range parking.followers(now) {
 			out.to(id).Vouches = true
 		}
 	}

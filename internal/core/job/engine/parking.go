@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -50,17 +51,20 @@ type parking struct {
 	parked    time.Time // when it last looked for jobs to park
 	unsettled time.Time // since when no other node can have led this node's parked jobs
 	woke      time.Time // after a suspend
+	followed  time.Time // when followIdly last refreshed the members
 
-	workers  map[peer.ID]bool               // those for which the jobs with keys have been visited
-	newcomer bool                           // a worker has joined since then
-	claimed  map[protocol.CID]bool          // the jobs that are being loaded for a claim
-	waiters  map[protocol.CID]chan struct{} // for the milestones of parked jobs
+	workers   map[peer.ID]bool               // those for which the jobs with keys have been visited
+	vouchedTo map[peer.ID]time.Time          // when each follower last had to be vouched to for a parked job
+	newcomer  bool                           // a worker has joined since then
+	claimed   map[protocol.CID]bool          // the jobs that are being loaded for a claim
+	waiters   map[protocol.CID]chan struct{} // for the milestones of parked jobs
 }
 
 func newParking(l *loop) (parking, error) {
 	p := parking{
 		deps: l.deps, Backlog: backlog.New(l.id, cmp.Or(l.Window, minWindow)), loop: l, at: l.Cluster.Clock.Now(),
 		workers: map[peer.ID]bool{}, claimed: map[protocol.CID]bool{}, waiters: map[protocol.CID]chan struct{}{},
+		vouchedTo: map[peer.ID]time.Time{},
 	}
 	err := l.catalog.EachOpen(func(r *catalog.Row) error {
 		var place backlog.Place
@@ -104,6 +108,16 @@ func (p *parking) setMembers(now time.Time, nodes []scheduler.Node) {
 	}
 }
 
+// followIdly keeps up with the members while the node has no open jobs, for which the loop would do that. The next
+// jobs would otherwise take an old change for a new one, and wait as after a takeover.
+func (p *parking) followIdly(now time.Time) {
+	mayHaveChanged := p.loop.members.refreshed.IsZero()
+	if mayHaveChanged && !p.loop.hasOpenJobs() && now.Sub(p.followed) >= refreshEvery {
+		p.followed = now
+		p.loop.refresh(now)
+	}
+}
+
 // unsettle records that other nodes may have led some of the jobs that are parked here.
 func (p *parking) unsettle(now time.Time) {
 	p.unsettled = now
@@ -130,8 +144,35 @@ func (p *parking) isSettled(now time.Time, takeover time.Duration) bool {
 	return hasHeardAll && !mayAwaitNews && !p.IsRanking()
 }
 
+// followers returns the nodes to which this one vouches now. It goes on vouching after it has loaded its last parked
+// job, because the followers keep theirs parked until they start.
+func (p *parking) followers(now time.Time) []peer.ID {
+	for _, id := range p.Followers(p.at) {
+		p.vouchedTo[id] = now
+	}
+	maps.DeleteFunc(p.vouchedTo, func(id peer.ID, last time.Time) bool { return last.Before(now) && !p.mayHaveParked(id, last) })
+	return slices.Sorted(maps.Keys(p.vouchedTo))
+}
+
+// mayHaveParked reports whether a follower may have parked a job that waits in this node's memory, because this node has
+// vouched until the given time.
+func (p *parking) mayHaveParked(follower peer.ID, vouched time.Time) bool {
+	for _, j := range p.loop.open.byID {
+		waits := j.place != nil && !j.dormant && j.need != scheduler.NeedsTime
+		if !waits || j.opened.Sub(vouched) >= protocol.RankWait {
+			continue
+		}
+		coordinators := j.coordinator.Stewards()
+		if rank := slices.Index(coordinators, p.id); rank >= 0 && rank < slices.Index(coordinators, follower) {
+			return true
+		}
+	}
+	return false
+}
+
 // tick does what is due.
 func (p *parking) tick(now time.Time) {
+	p.followIdly(now)
 	if now.Sub(p.woke) >= clockDoubt {
 		p.at = p.loop.clock.Now(now)
 	}
