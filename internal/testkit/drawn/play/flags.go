@@ -37,6 +37,10 @@ func (p *player) submitArgs(j *model.Job) []string {
 		flags = append(flags, StdinFlag, "--env="+program.InputVariable+"=yes")
 	}
 
+	if j.Kind() == story.Each && j.Op.Has(story.Copies) {
+		flags = append(flags, "--detach")
+	}
+
 	file := j.Script.File()
 	if j.Kind() == story.Each {
 		return slices.Concat([]string{"each", "--file=" + file}, flags, []string{"sh " + file + " {}", ":::"}, j.Indexes())

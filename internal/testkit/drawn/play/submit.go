@@ -111,13 +111,14 @@ func (p *player) submit(j *model.Job) bool {
 	before := list(p.projectDir(j.Owner))
 	j.Capture(before.Files)
 
+	waits := j.Kind() == story.Each && !j.Op.Has(story.Copies) || j.Op.Has(story.Wait)
 	switch {
 	case j.Kind() == story.Map:
 		p.startMap(j)
 		return true
 	case j.Kind() == story.Call:
 		return p.call(j)
-	case (j.Kind() == story.Each || j.Op.Has(story.Wait)) && !j.Op.HasConflict():
+	case waits && !j.Op.HasConflict():
 		return p.submitInForeground(j, before)
 	}
 	return p.accept(j, p.runInProject(j.Owner, p.submitArgs(j)...))

@@ -12,7 +12,8 @@ import (
 const (
 	// windowShare of the stories have a Window, whatever their topic.
 	windowShare = 0.5
-	// In such a story, queueShare of the scripts and calls find a queue before them, until there have been maxQueues.
+	// In such a story, queueShare of the jobs that can be parked find a queue before them, until there have been maxQueues.
+	// Jobs that follow from others are rare, so they always do.
 	queueShare, maxQueues = 0.6, 2
 	// maxQueueLength bounds the time that a story takes.
 	maxQueueLength = 10
@@ -41,7 +42,9 @@ func (g *generator) drawWindow(seed uint64) {
 
 	queues := 0
 	for _, op := range drawn[1:] {
-		if job, ok := g.queuedJob(op); ok && queues < maxQueues && g.chance(queueShare) {
+		job, canQueue := g.queuedJob(op)
+		followsAnother := op.Verb == Retry || op.Has(After)
+		if canQueue && (followsAnother || queues < maxQueues && g.chance(queueShare)) {
 			queues++
 			g.add(g.drawQueue(fmt.Sprint("q", queues), job, min(length, maxQueueLength)))
 		}
@@ -57,7 +60,8 @@ func (g *generator) queuedJob(op Op) (job Op, ok bool) {
 		return Op{}, false
 	}
 	job = g.jobs[at]
-	return job, slices.Contains(takes[job.Verb], Copies) && !job.Has(Copies) && !job.HasConflict()
+	mayBeParked := job.Verb == Script || job.Verb == Each || job.Verb == Call
+	return job, mayBeParked && !job.Has(Copies) && !job.HasConflict()
 }
 
 // drawQueue returns the jobs that fill the slots and the windows before another job.

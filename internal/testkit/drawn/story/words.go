@@ -62,7 +62,7 @@ const (
 	Wait          Word = "wait"
 	JSON          Word = "json"
 	Stdin         Word = "stdin"  // every run fails unless it gets program.Input
-	Copies        Word = "copies" // =N: that many equal jobs, one after the other
+	Copies        Word = "copies" // =N: that many equal jobs, one after the other; those of Each detach
 
 	// Durable makes a call with package call. Its value is "plain", "keyed", or "delayed" by Delay.
 	Durable Word = "durable"
