@@ -66,7 +66,8 @@ func (n *Node) openJobKeys(keyring *secret.Keyring) {
 		},
 		Lookup: n.LookUpJob,
 		OpenJobs: func(ctx context.Context) (api.JobList, error) {
-			return n.Jobs.List(ctx, jobquery.Query{Filter: protocol.JobFilter{Phases: protocol.PhaseOpen}})
+			mayHaveSecrets := protocol.JobFilter{Phases: protocol.PhaseOpen, SkipBacklog: true}
+			return n.Jobs.List(ctx, jobquery.Query{Filter: mayHaveSecrets})
 		},
 	})
 }
@@ -125,7 +126,7 @@ func (n *Node) openJobs() (err error) {
 	n.Submit = &submit.Service{
 		Cluster: n.Cluster, Store: n.Store, Replicas: n.Replicas, Content: n.Content, Secrets: n.Secrets, Stat: n.Files.Stat,
 		Runnable: n.Engine.Runnable, JobState: n.Jobs.State, LookUpJob: n.Jobs.Lookup, Entries: n.Entries, Scratch: scratch, Logger: log,
-		Cancel: n.Jobs.Cancel,
+		Cancel: n.Jobs.Cancel, Keys: n.jobKeys,
 		EarlyJobs: submit.NewEarlyJobs(submit.EarlyConfig{
 			Cluster: n.Cluster, Store: n.Store, Replicas: n.Replicas, Engine: n.Engine, Group: n.Group, Logger: log,
 		}),
