@@ -64,7 +64,7 @@ func (hb *heartbeater) sendAll(now time.Time) {
 // A node with a full disk may have refused some of those, so it leaves it to the others to take over what it does not list.
 func (hb *heartbeater) addVouches(now time.Time, out pingRound) {
 	parking := &hb.loop.parking
-	followers := parking.Followers(parking.at)
+	followers := parking.followers(now)
 	if len(followers) == 0 || parking.isWaking(now) {
 		return
 	}
