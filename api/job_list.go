@@ -37,6 +37,9 @@ type JobList struct {
 	SilentRegions int `json:"silent_regions"`
 	// Older estimates the number of jobs that the limit has left out.
 	Older int `json:"older,omitempty"`
+	// Backlog estimates how many of those are waiting calls; see JobQuery.SkipBacklog. It is too low in a region with
+	// more nodes than copies.
+	Backlog int `json:"backlog,omitempty"`
 	// Cut means that a node has more jobs than one list can cover.
 	Cut bool `json:"cut,omitempty"`
 	// Filtered means that the whole JobQuery was applied. A node of an earlier release knows only the limit.

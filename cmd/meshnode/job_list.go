@@ -35,7 +35,7 @@ type jobListing struct {
 }
 
 func newJobList(a *app) *cobra.Command {
-	l := &jobListing{query: api.JobQuery{AllOpen: true, SkipBacklog: true, CheckActors: true}}
+	l := &jobListing{query: api.JobQuery{AllOpen: true, CheckActors: true}}
 	cmd := a.define(command{
 		use:     "ls",
 		aliases: []string{"list"},
@@ -74,8 +74,9 @@ func (l *jobListing) check(x *invocation) (err error) {
 		return errors.New("--state must not be empty")
 	case l.all, x.json && !x.changed("limit"):
 		l.query.Limit = 0
-		l.query.SkipBacklog = false
 	}
+	asksForQueue := x.changed("state") && !x.changed("limit")
+	l.query.SkipBacklog = l.query.Limit > 0 && !asksForQueue
 	if x.changed("since") {
 		if l.query.Since, err = starttime.Since(l.since, time.Local, time.Now()); err != nil {
 			return fmt.Errorf("--since %q: %w", l.since, err)
@@ -111,7 +112,7 @@ func (l *jobListing) run(x *invocation) error {
 		err = x.table(jobRows(shown, ownerNames(x, shown), time.Now()))
 	}
 	if err == nil {
-		noteMissingJobs(x, found, len(found.Jobs)-len(shown))
+		noteMissingJobs(x, found, len(found.Jobs)-len(shown)+found.Backlog)
 	}
 	return err
 }
@@ -134,7 +135,7 @@ func ownerNames(x *invocation, jobs []node.JobStatus) render.Names {
 	return names
 }
 
-// noteMissingJobs says what a printed list lacks. Open counts the jobs that --limit hid although they have not ended.
+// noteMissingJobs says what a printed list lacks. Open counts the jobs that it hides although they have not ended.
 func noteMissingJobs(x *invocation, list node.JobList, open int) {
 	switch {
 	case open > 0:

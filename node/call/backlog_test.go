@@ -75,7 +75,11 @@ func checkListsOfBacklog(t *testing.T, ctx context.Context, n *node.Node, oldest
 		{node.JobQuery{Limit: 5, AllOpen: true, SkipBacklog: true}, 6, backlogSize / 4},
 		{node.JobQuery{States: []string{"running"}}, 1, backlogSize / 4},
 	} {
-		jobs := must(n.FindJobs(ctx, c.query))(t).Jobs
+		list := must(n.FindJobs(ctx, c.query))(t)
+		jobs := list.Jobs
+		if c.query.AllOpen && len(jobs)+list.Backlog != backlogSize {
+			t.Errorf("%+v: got %d jobs and a backlog of %d, want %d in all", c.query, len(jobs), list.Backlog, backlogSize)
+		}
 		hasOldest := slices.ContainsFunc(jobs, func(st node.JobStatus) bool { return st.Job.String() == oldest })
 		if len(jobs) < c.least || len(jobs) > c.most || !hasOldest {
 			t.Errorf("%+v: got %d jobs, want %d to %d; the oldest is among them: %t", c.query, len(jobs), c.least, c.most, hasOldest)

@@ -209,6 +209,7 @@ func (m *model) totals() string {
 			queued += p.Queued
 		}
 	}
+	queued += s.Backlog
 	for _, st := range s.Jobs {
 		queued += overview.UnassignedTasks(st)
 	}

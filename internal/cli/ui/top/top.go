@@ -72,6 +72,8 @@ type Snapshot struct {
 	Jobs  []api.JobStatus `json:"jobs"` // newest first
 	// Older estimates the number of ended jobs and waiting calls that Jobs lacks.
 	Older int `json:"older_jobs,omitempty"`
+	// Backlog estimates the waiting calls among those.
+	Backlog int `json:"backlog,omitempty"`
 	api.Activity
 	// Failures holds the first failed commands or items of the newest jobs that have any, by job.
 	Failures map[string][]api.CommandFailure `json:"failures"`
@@ -112,7 +114,7 @@ func takeSnapshot(ctx context.Context, c *localapi.Client, before *Snapshot, lim
 		return nil, err
 	}
 	jobs := list.Jobs
-	s.Older = list.Older
+	s.Older, s.Backlog = list.Older, list.Backlog
 	addAttempts(ctx, c.JobStatus, jobs)
 	addLeftOut(ctx, c.JobStatus, jobs, s.At)
 	s.Nodes = render.PeersForJSON(peers)

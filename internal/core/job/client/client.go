@@ -15,6 +15,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"golang.org/x/sync/semaphore"
+
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/lifetime"
 	"github.com/meshnode/meshnode/internal/core/data/replica"
@@ -58,12 +60,13 @@ type Client struct {
 	lister *lister
 
 	lastFinal atomic.Pointer[finalJob]
-	waiters   atomic.Int64 // the calls of Wait in progress
+	crowd     crowd
 }
 
 // New returns a Client, and registers the handlers for other nodes' status and list queries.
 func New(cfg Config) *Client {
 	c := &Client{cluster: cfg.Cluster, store: cfg.Store, replicas: cfg.Replicas, local: cfg.Local, group: cfg.Group, log: cfg.Logger}
+	c.crowd.polls = semaphore.NewWeighted(maxPolls)
 	c.finder = &finder{cluster: cfg.Cluster, local: cfg.Local, log: cfg.Logger}
 	c.lister = &lister{cluster: cfg.Cluster, local: cfg.Local}
 	rpc.Handle(cfg.Cluster.Wire, protocol.StatusCall, c.finder.serveStatus)

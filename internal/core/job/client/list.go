@@ -39,15 +39,7 @@ func (c *Client) ListWithRemoved(ctx context.Context, q jobquery.Query) (list ap
 	mayBeOpen := q.Filter.Phases == 0 || q.Filter.Phases&protocol.PhaseOpen != 0
 	wantsAllOpen := q.AllOpen || q.Limit == 0 // a list of all jobs has more only if it was cut
 	if wantsAllOpen && mayBeOpen && newest.hasMore() {
-		open := q
-		open.Limit = 0
-		open.Filter.Phases = protocol.PhaseOpen
-		if q.SkipBacklog || list.Cut { // a backlog would only fill another list
-			open.Filter.SkipBacklog = true
-		}
-		for _, st := range c.lister.find(ctx, open, &list).found {
-			newest.found.add(st)
-		}
+		c.addOpen(ctx, q, newest.found, &list)
 	}
 
 	list.Jobs = make([]api.JobStatus, 0, len(newest.found))
@@ -62,6 +54,30 @@ func (c *Client) ListWithRemoved(ctx context.Context, q jobquery.Query) (list ap
 	list.Offline = len(c.offline())
 	q.Apply(&list)
 	return list, removed, nil
+}
+
+// addOpen adds the open jobs that a query selects to found. It records in gaps what it has missed or skipped.
+func (c *Client) addOpen(ctx context.Context, q jobquery.Query, found jobSet, gaps *api.JobList) {
+	q.Filter.Phases = protocol.PhaseOpen
+	q.Limit = 0
+	asked := q.Filter
+	if q.SkipBacklog || gaps.Cut { // a backlog would only fill another list
+		q.Filter.SkipBacklog = true
+	}
+	for _, st := range c.lister.find(ctx, q, gaps).found {
+		found.add(st)
+	}
+	if q.Filter.SkipBacklog == asked.SkipBacklog {
+		return
+	}
+
+	listed := 0
+	for _, st := range found {
+		if !st.State.Ended() {
+			listed++
+		}
+	}
+	gaps.Backlog = max(0, c.lister.count(ctx, asked)-listed)
 }
 
 // lister gathers pages of jobs from the nodes of all regions, and serves this node's pages. It keeps no
@@ -82,6 +98,13 @@ func (l *lister) find(ctx context.Context, q jobquery.Query, gaps *api.JobList) 
 	gaps.Silent = max(gaps.Silent, here.silent)
 	gaps.SilentRegions = max(gaps.SilentRegions, elsewhere.silent)
 	return s
+}
+
+// count returns the most jobs that a filter selects on any node of this region.
+func (l *lister) count(ctx context.Context, filter protocol.JobFilter) int {
+	here := l.region(ctx)
+	here.next(filter, 1)
+	return here.total
 }
 
 // region returns the live members of this region as a source.

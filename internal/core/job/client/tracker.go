@@ -86,7 +86,8 @@ func (t *Tracker) follow(ctx context.Context, showsProgress bool) error {
 		return t.Refresh(ctx)
 	}
 	knowsEnough := !showsProgress || s.Stewards[0] == t.client.cluster.ID()
-	mayKeepWaiting := !s.State.Ended() && knowsEnough && time.Since(t.asked) < askEvery
+	hasAskedLately := time.Since(t.asked) < askEvery+restsPerQuery*t.client.crowd.rest()
+	mayKeepWaiting := !s.State.Ended() && knowsEnough && hasAskedLately
 	if !mayKeepWaiting && !isSettled(s) {
 		return t.Refresh(ctx)
 	}
@@ -116,12 +117,15 @@ func (t *Tracker) markCutOff() {
 // Find calls Refresh until it has found the job. It asks no other node about an open job that this one coordinates,
 // because a caller that waits for the job's end refreshes the state anyway.
 func (t *Tracker) Find(ctx context.Context) error {
-	if s := t.client.coordinated(ctx, t.job); s != nil && !s.State.Ended() {
-		t.setLocal(*s)
-		return nil
+	find := func() error {
+		if s := t.client.coordinated(ctx, t.job); s != nil && !s.State.Ended() {
+			t.setLocal(*s)
+			return nil
+		}
+		return t.Refresh(ctx)
 	}
 	for {
-		if err := t.Refresh(ctx); err != nil || t.isCurrent {
+		if err := t.client.crowd.poll(ctx, find); err != nil || t.isCurrent {
 			return err
 		}
 		if !lifetime.Sleep(ctx, maxPoll) {

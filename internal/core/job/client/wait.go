@@ -2,7 +2,6 @@ package client
 
 import (
 	"context"
-	"math/rand/v2"
 	"slices"
 	"time"
 
@@ -23,9 +22,6 @@ const (
 	// longPollTrips is the minimum length of a long poll, in round trips. The request itself takes
 	// one, during which the job is not watched.
 	longPollTrips = 4
-	// restPerWaiter spaces the polls of jobs that have not started, so that any number of waiters on a node poll about
-	// 500 times a second together.
-	restPerWaiter = 2 * time.Millisecond
 )
 
 // Wait returns when a job has ended. It calls report, which may be nil, with each change it sees. It
@@ -38,18 +34,17 @@ func (c *Client) Wait(ctx context.Context, job protocol.CID, report func(api.Job
 		report = func(api.JobStatus) {}
 	}
 	defer scope.Lend(ctx)()
-	c.waiters.Add(1)
-	defer c.waiters.Add(-1)
+	defer c.crowd.join()()
 
 	var last api.JobStatus
 	began, t := time.Now(), c.Track(job)
-	if !showsProgress { // a short job then costs one request, even on a node that does not know it
+	if !showsProgress && c.crowd.rest() == 0 { // a short job then costs one request, even on a node that does not know it
 		if final := c.awaitSettled(ctx, job); final != nil {
 			return c.describeWhole(ctx, *final), nil
 		}
 	}
 	for {
-		if err := t.follow(ctx, showsProgress); err != nil {
+		if err := c.crowd.poll(ctx, func() error { return t.follow(ctx, showsProgress) }); err != nil {
 			return last, err
 		}
 		st := c.describe(t.State)
@@ -71,7 +66,9 @@ func (c *Client) Wait(ctx context.Context, job protocol.CID, report func(api.Job
 				lifetime.Sleep(ctx, maxPoll)
 				continue
 			}
-			c.restIfCrowded(ctx, &t.State)
+			if t.restInCrowd(ctx) {
+				continue
+			}
 			delay := min(max(minPoll, time.Since(began)/10), maxPoll)
 			if final := c.longPoll(ctx, t, delay, patience); final != nil {
 				st = c.describe(*final)
@@ -84,19 +81,6 @@ func (c *Client) Wait(ctx context.Context, job protocol.CID, report func(api.Job
 		if ctx.Err() != nil {
 			return last, ctx.Err()
 		}
-	}
-}
-
-// restIfCrowded delays the next poll of a job that has not started, if this node has many waiters. A node that
-// coordinates the job is told of its result, so there the rest costs no time.
-func (c *Client) restIfCrowded(ctx context.Context, s *protocol.JobState) {
-	rest := time.Duration(c.waiters.Load()) * restPerWaiter
-	switch {
-	case rest <= maxPoll || s.State != protocol.StatePending:
-	case slices.Contains(s.Stewards, c.cluster.ID()):
-		c.local.AwaitMilestone(ctx, s.Job, true, rest)
-	default:
-		lifetime.Sleep(ctx, rand.N(2*rest)) // so that waiters which began together do not poll together
 	}
 }
 

@@ -17,7 +17,7 @@ var (
 	// locationName matches a variable that only says where a credential is.
 	locationName = regexp.MustCompile(`(?i)_(FILE|PATH|DIR)$`)
 	// credentialValue matches private keys and the tokens of common services, under any name.
-	credentialValue = regexp.MustCompile(`PRIVATE KEY-----|^(hf_|gh[pousr]_|github_pat_|glpat-|sk-|xox[abp]-|AKIA|eyJ)[\w.-]{16,}$`)
+	credentialValue = regexp.MustCompile(`PRIVATE KEY-----|^(hf_|gh[pousr]_|github_pat_|glpat-|sk-|[sr]k_(live|test)_|AIza|npm_|pypi-|xox[abp]-|AKIA|eyJ)[\w.-]{16,}$`)
 	// embeddedPassword matches the password in a URL or a connection string.
 	embeddedPassword = regexp.MustCompile(`(?i)://[^/@:\s]*:([^/\s]+)@|\b(?:password|pwd|token|secret|api_?key|sig)=([^&;\s]+)`)
 	// httpLogin matches a header that authorizes a request, and a URL whose user may be a token.

@@ -104,6 +104,7 @@ func TestOnlyCredentialsAreRedacted(t *testing.T) {
 	for pair, want := range map[string]int{
 		"RATE=1": 0, "USE_AUTH=false": 0, "MAX_TOKENS=1000000": 0, "TOKENIZER=wordpiece": 0, "TOKEN_FILE=/run/token": 0,
 		"URL=https://example.org:8080/a@b": 0, "DB=postgres://ann:" + value + "@db/x": 2, "X=hf_abcdefghijklmnopqrstuvwxyz": 1,
+		"X=sk_live_abcdefghijklmnopqrstuvwxyz": 1,
 	} {
 		if got := (Contents{Env: []string{pair}}).Redacted(); len(got) != want {
 			t.Errorf("%s: %q are redacted, want %d values", pair, got, want)
