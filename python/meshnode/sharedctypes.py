@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import ctypes
 import functools
+import sys
 import weakref
 from collections.abc import Iterator
 from multiprocessing.sharedctypes import typecode_to_type  # type: ignore[attr-defined]
@@ -23,7 +24,8 @@ Path = tuple[Any, ...]
 
 _COMPOSITE = (ctypes.Array, ctypes.Structure, ctypes.Union)
 
-_NO_BUFFER = "a Value or Array has a buffer only in the process that created it: use meshnode.shared_memory"
+# Python cuts the name of a type in a message after 100 characters, and this is also the name of the proxies.
+_NO_BUFFER = "a shared Array or Value has no buffer in this process: read and assign a[i:j] or v.value instead"
 
 
 class _Part(NamedTuple):
@@ -87,6 +89,13 @@ class _Proxy:
     def __setattr__(self, name: str, value: Any) -> None:
         self._ref.call("set", (*self._path, name), _encode(value))
 
+    def __bytes__(self) -> bytes:
+        data: bytes = self._ref.call("bytes", self._path)
+        return data
+
+    def __buffer__(self, flags: int) -> memoryview:
+        raise TypeError(_NO_BUFFER)
+
     def __reduce__(self) -> Any:
         return _rebuild, (self._ref, self._path, None)
 
@@ -125,11 +134,13 @@ class _ArrayProxy(_Proxy):
     def __array__(self, *args: Any, **options: Any) -> Any:
         raise TypeError(_NO_BUFFER)  # NumPy would make a copy, and writes to it would be lost
 
-    def __buffer__(self, flags: int) -> memoryview:
-        raise TypeError(_NO_BUFFER)
-
     def __reduce__(self) -> Any:
         return _rebuild, (self._ref, self._path, self._length)
+
+
+# Before 3.12, Python does not call __buffer__. Its own error, as from numpy.frombuffer, names only the type.
+if sys.version_info < (3, 12):
+    _Proxy.__name__ = _ArrayProxy.__name__ = _NO_BUFFER
 
 
 class Synchronized:
@@ -227,7 +238,7 @@ def Array(typecode_or_type: Any, size_or_initializer: Any, *, lock: Any = True) 
 
     size_or_initializer is a number of zeros or a sequence of items. The other arguments are as for
     Value. Each access is a request to the process that created the array, so prefer slices to loops.
-    It cannot back a NumPy array; use shared_memory for that.
+    In other processes it cannot back a NumPy array, but numpy.array(totals[:]) makes a copy.
     """
     return _synchronize(RawArray(typecode_or_type, size_or_initializer), lock)
 
@@ -278,10 +289,8 @@ def _describe(value: Any) -> Any:
 
 def _encode(value: Any) -> Any:
     """Converts a value to builtin types, which the host can load without importing anything."""
-    if isinstance(value, _COMPOSITE):
+    if isinstance(value, (*_COMPOSITE, _Proxy)):
         return _Bytes(bytes(value))
-    if isinstance(value, _Proxy):
-        return _Bytes(value._ref.call("bytes", value._path))
     if isinstance(value, tuple):
         return tuple(map(_encode, value))
     if isinstance(value, (bytes, str)) or value is None:

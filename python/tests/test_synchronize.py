@@ -11,6 +11,7 @@ import time
 from typing import Any
 from unittest import mock
 
+import numpy
 import tasks
 from test_pool import LIMIT, PoolTest
 
@@ -39,6 +40,10 @@ def wait_at(barrier: Any) -> int:
 def fill(text: Any, number: Any) -> None:
     text.value = b"hello"
     number.value = 2.5
+
+
+def double_part(array: Any) -> None:
+    array[1:] = numpy.array(array[1:]) * 2
 
 
 def append_to_inner(outer: Any) -> None:
@@ -132,6 +137,30 @@ class TestValues(SharedObjectTest):
         text, number = meshnode.Array("c", 10), meshnode.RawValue(ctypes.c_double)
         self.start(fill, text, number).join(LIMIT)
         self.assertEqual((text.value, number.value), (b"hello", 2.5))
+
+    def test_asking_for_a_buffer_names_the_cause_and_a_remedy(self) -> None:
+        array, number = meshnode.RawArray("d", [1, 2, 3]), meshnode.RawValue("d")
+        uses: dict[str, Any] = {
+            "frombuffer": lambda: numpy.frombuffer(array),
+            "as_array": lambda: numpy.ctypeslib.as_array(array),
+            "ndarray": lambda: numpy.ndarray(3, buffer=array),
+            "from_buffer": lambda: ctypes.c_double.from_buffer(array),
+            "memoryview": lambda: memoryview(array),
+            "value": lambda: numpy.frombuffer(number),
+        }
+        with Pool(1) as pool:
+            for name, use in uses.items():
+                with self.subTest(name), self.assertRaisesRegex(TypeError, "no buffer in this process: read and"):
+                    pool.apply(use)
+            pool.apply(double_part, (array,))
+        self.assertEqual(array[:], [1, 4, 6])
+
+    def test_bytes_returns_the_memory_and_not_the_items(self) -> None:
+        rows = meshnode.RawArray(ctypes.c_short * 2, [(1, 2), (3, 4)])
+        values = [meshnode.RawArray("i", [1, 2]), meshnode.RawValue("i", 7), rows]
+        with Pool(1) as pool:
+            self.assertEqual(pool.map(bytes, values), [bytes(value) for value in values])
+            self.assertEqual(pool.apply(lambda: bytes(rows[1])), bytes(rows[1]))
 
 
 class TestManager(SharedObjectTest):
