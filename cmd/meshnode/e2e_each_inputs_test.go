@@ -4,10 +4,12 @@ package main_test
 
 import (
 	"fmt"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
 
+	"github.com/meshnode/meshnode/internal/testkit/needs"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -44,6 +46,10 @@ func namedVariablesTravel(t *testing.T, a, b *process) {
 	dir := t.TempDir()
 	defer func(env []string) { b.env = env }(b.env)
 	b.env = append(b.env, "TEST_DEPTH=7", "TEST_OTHER=8", "TEST_TOKEN=correct-horse", "BASH_FUNC_show%%=() { echo $1=$TEST_DEPTH; }")
+	venv := filepath.Join(t.TempDir(), "venv")
+	if out, err := exec.CommandContext(t.Context(), needs.Python(t), "-m", "venv", "--without-pip", venv).CombinedOutput(); err != nil {
+		t.Fatalf("%v: %s", err, out)
+	}
 	var most []string
 	for i := range protocol.MaxEnv {
 		most = append(most, fmt.Sprintf("--env=V%d=1", i))
@@ -54,6 +60,7 @@ func namedVariablesTravel(t *testing.T, a, b *process) {
 	}{
 		{[]string{"echo {}=$TEST_DEPTH; env | grep -c ^TEST_"}, "x=7\n1", ""},
 		{[]string{"show"}, "x=7", ""},
+		{[]string{"--python-env", venv, "show {} | cat"}, "x=7", ""}, // its launcher runs in sh, which may drop functions
 		{append(most, "show {}; env | grep -c '^V[0-9]'"), "x=7\n256", ""},
 		{[]string{"echo {}=$TEST_TOKEN"}, "x=", "--secret TEST_TOKEN"},
 		{[]string{"--env", "TEST_TOKEN", "echo {}=$TEST_TOKEN"}, "x=correct-horse", "in clear text"},

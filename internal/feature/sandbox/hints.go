@@ -32,7 +32,7 @@ const (
 	proxyHint   = "hint: a rank reaches hosts outside its job only through $HTTPS_PROXY; other programs need --host-network\n"
 	serverHint  = "hint: no server listened on the task's own loopback interface; this node's sandbox hides the machine's servers %s\n"
 	readHint    = "hint: %s is outside this node's sandbox; send it with --project and --file if it is an input, " +
-		"or name an output's directory with --project and --return DIR/; or use --mount, or ask the node's owner for --sandbox-read or --sandbox-write\n"
+		"or name an output's directory with --project and --return DIR/, relative to the project; or use --mount, or ask the node's owner for --sandbox-read or --sandbox-write\n"
 	writeHint = "hint: %s is read-only in this node's sandbox; write to the working directory, or ask the node's owner for --sandbox-write\n"
 	mountHint = "hint: %s is mounted read-only; to write there, end the value of --mount with :rw\n"
 	chmodHint = "hint: if %s is meant to be run, make it executable with chmod +x before you send it\n"

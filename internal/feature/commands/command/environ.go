@@ -61,22 +61,30 @@ func commandEnv(t *task) []string {
 // dottedVariable matches a variable such as discovery.type, which some versions of sh drop from the environment.
 var dottedVariable = regexp.MustCompile(`^\w+[.-][\w.-]*=`)
 
+// exportedFunction matches a function that bash has exported, which those versions of sh drop too.
+var exportedFunction = regexp.MustCompile(`^BASH_FUNC_[^=]+%%=`)
+
 // dottedPrefix returns the words that pass the task's dotted variables to a program that sh starts, or nil.
 func (t *task) dottedPrefix(program string) []string {
-	var dotted []string
-	for _, variable := range t.Env {
-		if dottedVariable.MatchString(variable) {
-			dotted = append(dotted, variable)
+	return t.envPrefix(program, t.Env, dottedVariable)
+}
+
+// envPrefix is like dottedPrefix for those of some variables that match a pattern.
+func (t *task) envPrefix(program string, variables []string, dropped *regexp.Regexp) []string {
+	var passed []string
+	for _, variable := range variables {
+		if dropped.MatchString(variable) {
+			passed = append(passed, variable)
 		}
 	}
-	if dotted == nil || strings.Contains(program, "=") {
+	if passed == nil || strings.Contains(program, "=") {
 		return nil
 	}
 	env, err := t.Image.FindShell("env")
 	if err != nil {
 		return nil
 	}
-	return append([]string{env}, dotted...)
+	return append([]string{env}, passed...)
 }
 
 // keepDotted adds dottedPrefix to shell code that only runs one program. It returns other code as it is.

@@ -51,8 +51,12 @@ func shellCommand(t *task, what *shell) *exec.Cmd {
 	if strings.HasPrefix(text, "-") || strings.HasPrefix(text, "+") { // the shell would take it for its own option
 		text = " " + text
 	}
-	args := withLauncher(t, []string{cmp.Or(what.name, "sh"), "-c", text})
-	return t.shellProcess(args, what.dir, what.env)
+
+	args := []string{cmp.Or(what.name, "sh"), "-c", text}
+	if what.name != "" && hasLauncher(t) { // the launcher's sh comes between the node and this shell
+		args = append(t.envPrefix(what.name, what.env, exportedFunction), args...)
+	}
+	return t.shellProcess(withLauncher(t, args), what.dir, what.env)
 }
 
 // shellProcess returns the process for arguments that start with a shell.
