@@ -34,6 +34,15 @@ func (s *Store) Space() protocol.StoreSpace { return s.account.Space() }
 // Admits returns ErrFull unless a write of n bytes may begin in the class of ctx. It takes no space.
 func (s *Store) Admits(ctx context.Context, n int64) error { return s.account.Admits(ctx, n) }
 
+// AdmitsRecords is like Admits for n bytes that will be written to the database. The disk must also have room for the
+// database's logs, which grow by several megabytes at once.
+func (s *Store) AdmitsRecords(ctx context.Context, n int64) error {
+	if err := s.checkSpace(blockReserve + logGrowth + n); err != nil {
+		return err
+	}
+	return s.Admits(ctx, n)
+}
+
 // AdmitsCopies is like Admits for the missing blocks of some DAGs, whose roots should be stored. It
 // goes by the sizes that the stored blocks claim for their links, which not all kinds of blocks do.
 func (s *Store) AdmitsCopies(ctx context.Context, roots []protocol.CID) error {

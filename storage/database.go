@@ -17,6 +17,9 @@ import (
 // has a total budget of 60 MiB.
 const (
 	memTableBytes = 4 << 20 // reached only under heavy writes
+	// logGrowth covers the five logs that Pebble may keep, and a flush. Pebble allocates a tenth more than a memtable for
+	// a log when it begins one, even if that log stays short.
+	logGrowth = 7 * memTableBytes
 	// Pebble charges its memtables to the cache: usually two, and three during a flush. Without
 	// extra space, each lookup would read and decompress a filter and two indexes. The cache
 	// allocates only what has been read.

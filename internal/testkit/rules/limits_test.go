@@ -182,7 +182,7 @@ var limitConstants = map[string]string{
 
 	"A call in the socket protocol":                                                      "protocol.MaxCall",
 	"A message in the socket protocol":                                                   "-",
-	"Open jobs that one node coordinates, of any kind":                                   "protocol.MaxOpenJobs engine.bytesPerJob",
+	"Open jobs that one node coordinates, of any kind":                                   "protocol.MaxOpenJobs engine.bytesPerJob -",
 	"Among those, services, schedules, running jobs, and jobs with an older coordinator": "engine.maxJobs",
 	"An encoded item of a Go function":                                                   "protocol.MaxCall",
 	"The encoded values of one call":                                                     "protocol.MaxReply",

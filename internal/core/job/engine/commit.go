@@ -62,7 +62,7 @@ func (e *Engine) checkRoom(ctx context.Context, doc []byte) error {
 	if open >= limit {
 		refusal = fmt.Errorf("node %s already has %d open jobs, which is the limit; wait until some have ended, or cancel some",
 			e.Cluster.Name(), open)
-	} else if open > minWindow && e.Store.Admits(ctx, open*bytesPerJob) != nil {
+	} else if open > minWindow && e.Store.AdmitsRecords(ctx, open*bytesPerJob) != nil {
 		refusal = fmt.Errorf("node %s needs its free space of %s for the results of its %d open jobs; "+
 			"wait until some have ended, or free some space there", e.Cluster.Name(), quantity.FormatBytes(e.Store.FreeDisk()), open)
 	}
