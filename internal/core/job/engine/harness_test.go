@@ -35,6 +35,10 @@ var (
 var testFuncs = map[string]task.Func{
 	"emit@1":    emit,
 	"nothing@1": func(context.Context, io.Reader, io.Writer, io.Writer) error { return nil },
+	"word@1": func(_ context.Context, _ io.Reader, out, _ io.Writer) error {
+		_, err := io.WriteString(out, rand.Text())
+		return err
+	},
 	"hang@1": func(ctx context.Context, _ io.Reader, _, _ io.Writer) error {
 		<-ctx.Done()
 		return ctx.Err()
@@ -54,6 +58,7 @@ type testMesh struct {
 	*clustertest.Mesh
 	nodes     []*testNode // the latest boot of each
 	window    int
+	maxOpen   int                   // for the nodes that start from now on
 	lastInbox chan protocol.Message // of the peer that was added last
 }
 
@@ -78,7 +83,7 @@ func startMesh(t *testing.T, nodes int) *testMesh { return startMeshWithWindow(t
 // startMeshWithWindow starts nodes that park jobs, unless the window is 0.
 func startMeshWithWindow(t *testing.T, nodes, window int) *testMesh {
 	tm := &testMesh{nodes: make([]*testNode, nodes), window: window}
-	has := protocol.Needs{Kinds: []protocol.ProgramKind{protocol.Func}, Funcs: []string{"emit@1", "hang@1", "nothing@1", "upper@1"}, Cores: 1, Memory: 1 << 30}
+	has := protocol.Needs{Kinds: []protocol.ProgramKind{protocol.Func}, Funcs: []string{"emit@1", "hang@1", "nothing@1", "upper@1", "word@1"}, Cores: 1, Memory: 1 << 30}
 	has.Labels = []string{protocol.LabelRanks, protocol.LabelRankNetwork}
 	if window > 0 {
 		has.Labels = append(has.Labels, protocol.FeatureCalls.Label(), protocol.FeatureBacklog.Label())
@@ -107,7 +112,7 @@ func newTestNode(t *testing.T, tm *testMesh, m *clustertest.Member) *testNode {
 	repair := &fakeRepair{}
 	e, err := New(Config{
 		Cluster: m.Cluster, Store: store, Ledgers: ledger.NewStore(store, m.Logger), Replicas: replicas, Runner: runner,
-		Repair: repair, Group: m.Group, Logger: m.Logger, DiskFull: func() {}, Window: tm.window,
+		Repair: repair, Group: m.Group, Logger: m.Logger, DiskFull: func() {}, Window: tm.window, MaxOpen: tm.maxOpen,
 	})
 	must(t, err)
 	replica.NewServer(replicas, e, func() *protocol.Short { return nil }, func(context.Context) bool { return false })

@@ -39,9 +39,10 @@ type job struct {
 	// unwritten holds the records that a full disk refused. Until they are written, this node
 	// acknowledges nothing of the job and claims no copy by its receipts.
 	unwritten []storage.Pair
-	announced time.Time // when its coordinators were last sent a digest
-	located   time.Time // when the holders of its inputs were last looked up, or later if they need no lookup
-	viewIsOld bool      // a fact, such as its commit, may have changed its coordinators since setNodes
+	unstored  []storage.Block // the results that are inlined in those records; they are written first
+	announced time.Time       // when its coordinators were last sent a digest
+	located   time.Time       // when the holders of its inputs were last looked up, or later if they need no lookup
+	viewIsOld bool            // a fact, such as its commit, may have changed its coordinators since setNodes
 	settling  bool
 	yielded   bool // a settlement has waited for the reader of the result
 	checking  map[protocol.Key]bool

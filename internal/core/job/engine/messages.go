@@ -2,6 +2,7 @@ package engine
 
 import (
 	"context"
+	"errors"
 	"math"
 	"slices"
 	"time"
@@ -14,6 +15,7 @@ import (
 	"github.com/meshnode/meshnode/internal/core/net/rpc"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/scheduler"
+	"github.com/meshnode/meshnode/storage"
 )
 
 // Receive verifies a peer's message and passes it to the loop. It does the slow work, such as
@@ -62,7 +64,11 @@ func (e *Engine) Receive(ctx context.Context, from peer.ID, m protocol.Message) 
 			return
 		}
 		b, err := e.verify.OpenFrom(ctx, from, m)
-		if err != nil {
+		if errors.Is(err, storage.ErrFull) { // a coordinator that ignored the receipts would have their tasks run again
+			for i, r := range b.Receipts {
+				b.Receipts[i].Unstored = r.Signed.Block != nil
+			}
+		} else if err != nil {
 			e.Cluster.RefuseErr(err)
 			e.Logger.Warn("dropped invalid receipts", "peer", from, "job", m.Job, "error", err)
 			return

@@ -110,6 +110,7 @@ func (l *loop) reload(now time.Time, old *job, records ledger.Batch) {
 	j.hasRow = old.hasRow && !j.archived
 	j.awaitsCommit = old.awaitsCommit
 	j.unwritten = slices.Concat(old.unwritten, j.unwritten)
+	j.unstored = slices.Concat(old.unstored, j.unstored)
 }
 
 // failStranded fails the jobs that this node coordinates and that can never finish, because of removals.

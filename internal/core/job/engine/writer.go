@@ -29,7 +29,14 @@ func (w *ledgerWriter) write(j *job, b ledger.Batch) {
 		return
 	}
 	w.unarchive(j) // first, so that a crash cannot leave a stale summary
-	if len(j.unwritten) > 0 || !w.Ledgers.Write(j.plan.Job, records...) {
+	for _, r := range b.Receipts {
+		if r.Unstored {
+			j.unstored = append(j.unstored, storage.Block{CID: r.Body.Result, Data: r.Signed.Block})
+		}
+	}
+
+	mustWait := len(j.unwritten) > 0 || len(j.unstored) > 0
+	if mustWait || !w.Ledgers.Write(j.plan.Job, records...) {
 		j.unwritten = append(j.unwritten, records...)
 		w.unwritten = true
 	}
@@ -42,6 +49,11 @@ func (w *ledgerWriter) retry(jobs map[protocol.CID]*job) {
 	}
 	w.unwritten = false
 	for _, j := range jobs {
+		if len(j.unstored) > 0 && w.Store.PutBlocks(w.Group.Context(), j.unstored) != nil {
+			w.unwritten = true
+			continue
+		}
+		j.unstored = nil
 		for len(j.unwritten) > 0 && w.Ledgers.Write(j.plan.Job, j.unwritten[0]) {
 			j.unwritten = j.unwritten[1:]
 		}

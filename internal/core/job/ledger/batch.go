@@ -25,6 +25,8 @@ func (b *Batch) Append(more Batch) {
 type Receipt struct {
 	Signed protocol.SignedReceipt
 	Body   *protocol.Receipt
+	// Unstored means that a full store has refused the result that is inlined in the receipt.
+	Unstored bool
 }
 
 // Fact is a fact in its signed and decoded forms.
@@ -48,7 +50,7 @@ func Verify(seen *protocol.Seen, d *protocol.Done) (Batch, error) {
 		if r.Job != d.Job {
 			return Batch{}, wrongJob()
 		}
-		b.Receipts = append(b.Receipts, Receipt{d.Receipts[i], r})
+		b.Receipts = append(b.Receipts, Receipt{Signed: d.Receipts[i], Body: r})
 	}
 	for _, signed := range d.Facts {
 		f, err := seen.OpenFact(signed)

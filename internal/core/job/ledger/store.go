@@ -116,7 +116,7 @@ func (s *Store) Read(ctx context.Context, job protocol.CID) (Batch, error) {
 	err := s.scan(ctx, job, func(signed protocol.Receipts) {
 		receipts, _ := protocol.ReadReceipts(signed)
 		for i, r := range receipts {
-			b.Receipts = append(b.Receipts, Receipt{signed[i], r})
+			b.Receipts = append(b.Receipts, Receipt{Signed: signed[i], Body: r})
 		}
 	}, func(signed protocol.Signed) {
 		if f := new(protocol.Fact); protocol.Decode(signed.Body, f) == nil {

@@ -63,7 +63,7 @@ func (v Verifier) OpenAll(ctx context.Context, from peer.ID, d *protocol.Done) (
 
 // OpenFrom verifies the records of a peer's message, and stores the results that are inlined in them. It
 // fails if a signer never had the right to sign. It leaves out the records that no longer count, which an
-// honest peer may hold beside those that do.
+// honest peer may hold beside those that do. With storage.ErrFull it still returns the verified records.
 //
 // The signers may be members of another region or long absent, so it asks the peer for the certificates
 // that this node lacks.
