@@ -10,7 +10,7 @@ import (
 
 // Records are refused while blocks still fit, because the next log of the database would take their space.
 func TestRecordsLeaveRoomForLogs(t *testing.T) {
-	s, err := Open(Config{Dir: t.TempDir()})
+	s, err := Open(t.TempDir())
 	ok(t, err)
 	t.Cleanup(func() { ok(t, s.Close()) })
 	for free, want := range map[int64]error{blockReserve + memTableBytes: ErrFull, 64 << 20: nil} {

@@ -7,6 +7,7 @@ package retention
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"slices"
 	"sync/atomic"
@@ -345,7 +346,7 @@ func (p *Policy) release(ctx context.Context, job protocol.CID) (decided bool) {
 		}
 		outcome.Memoized = m.Policy.Memo
 		err := p.Ledgers.Release(job, outcome)
-		if err != nil {
+		if err != nil && !errors.Is(err, storage.ErrFull) { // the engine logs a full disk once
 			p.Logger.Warn("failed to record the release of a job's inputs", "job", job, "error", err)
 		}
 		return err == nil
