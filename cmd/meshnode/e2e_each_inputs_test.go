@@ -46,8 +46,9 @@ func namedVariablesTravel(t *testing.T, a, b *process) {
 	dir := t.TempDir()
 	defer func(env []string) { b.env = env }(b.env)
 	b.env = append(b.env, "TEST_DEPTH=7", "TEST_OTHER=8", "TEST_TOKEN=correct-horse", "BASH_FUNC_show%%=() { echo $1=$TEST_DEPTH; }")
+	needs.Tools(t, "python3")
 	venv := filepath.Join(t.TempDir(), "venv")
-	if out, err := exec.CommandContext(t.Context(), needs.Python(t), "-m", "venv", "--without-pip", venv).CombinedOutput(); err != nil {
+	if out, err := exec.CommandContext(t.Context(), "python3", "-m", "venv", "--without-pip", venv).CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
 	var most []string
