@@ -66,7 +66,8 @@ func (j *job) fitsOneMessage() bool {
 // lacksResult reports whether a job has a result that this node's receipts do not describe.
 func (j *job) lacksResult() bool {
 	isRemoved := j.plan.Ledger.Fact(protocol.Removed) != nil
-	return j.ended && j.plan.Ended().Kind == protocol.Final && !isRemoved && j.outcome() == nil
+	isFinal := j.ended && j.plan.Ended().Kind == protocol.Final
+	return isFinal && !isRemoved && j.outcome() == nil
 }
 
 // row returns the row of an open job, without its place.

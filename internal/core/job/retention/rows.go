@@ -8,8 +8,8 @@ import (
 	"github.com/meshnode/meshnode/scheduler"
 )
 
-// A node may have millions of durable calls. This file answers for them from their rows in the catalog, which is a
-// hundred times faster than reading their manifests and ledgers.
+// A node may have millions of durable calls. This file answers for them from their rows in the catalog, without
+// reading their manifests and ledgers.
 
 // listsNeeds reports whether a row says all that its job needs until it expires. Such a job has nothing to release.
 // A job of another region does not count, because this node has to ask whether it was removed.
