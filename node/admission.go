@@ -83,7 +83,11 @@ func (n *Node) RemoveMember(ctx context.Context, id peer.ID, o RemoveOptions) (R
 		return r, err
 	}
 	members = append(slices.DeleteFunc(n.removedMembers(), func(m peer.ID) bool { return slices.Contains(members, m) }), id)
-	list, err := n.FindJobs(ctx, JobQuery{States: []string{jobquery.Open}})
+	query := JobQuery{States: []string{jobquery.Open}}
+	if len(members) == 1 { // which spares a list of the others' backlog
+		query.Submitter = id
+	}
+	list, err := n.FindJobs(ctx, query)
 	if err != nil {
 		r.JobsError = err.Error()
 	} else if list.Cut {

@@ -43,7 +43,8 @@ func isPlainCall(m *protocol.Manifest) bool {
 	runsFunctions := len(stage.Steps) > 0 && !slices.ContainsFunc(stage.Steps, isOther)
 	isOneTask := stage.Tasks == 1 && DataStage(m) == 0
 	hasDefaultPolicy := m.Policy.WithDefaults().Strategy == protocol.ByLoad && !m.Policy.Verifies()
-	return runsFunctions && isOneTask && hasDefaultPolicy && m.Bytes <= maxCallInput && !m.Traits().Standing
+	isSmall := isOneTask && m.Bytes <= maxCallInput && !m.Traits().Standing
+	return runsFunctions && isSmall && hasDefaultPolicy
 }
 
 // isPending reports whether a node has been asked alone, and the others still wait.

@@ -51,7 +51,8 @@ func (c *CommandCheck) Unsent(command Command) []Unsent {
 	var mentions []shelltext.Mention
 	for _, m := range job.mentions {
 		isInput := m.Use == shelltext.Reads
-		if isInput && c.checked[m.Path] || command.meansOwnFile(m) || command.mayWrite(job, m) {
+		wasChecked := isInput && c.checked[m.Path]
+		if wasChecked || command.meansOwnFile(m) || command.mayWrite(job, m) {
 			continue
 		}
 		isSettled := isInput && (!hasOwnFiles || shellcmd.IsPattern(m.Path))

@@ -37,8 +37,9 @@ func (j *job) noteResults(receipts []ledger.Receipt) {
 // isSelfContained implements catalog.Row.IsSelfContained.
 func (j *job) isSelfContained() bool {
 	m, end := j.plan.Manifest, j.plan.Ended()
-	keepsMore := m.Record.Defined() || m.Policy.Memo || m.Traits().Scripts || m.Secrets != nil
-	if keepsMore || j.hasLogs || j.hasOtherData {
+	keepsMore := m.Record.Defined() || m.Policy.Memo || m.Traits().Scripts
+	hasData := j.hasLogs || j.hasOtherData || m.Secrets != nil
+	if keepsMore || hasData {
 		return false
 	}
 	isInline := j.plan.Ledger.Vouched(j.results)
