@@ -98,7 +98,7 @@ func (t *Net) nodeConfig(m *member, token string) node.Config {
 			Skew:  func() time.Duration { return time.Duration(m.skew.Load()) },
 			Watch: func(id peer.ID, s node.PeerState) { t.events.observe(m.num, id, s) },
 
-			Window:    tuning.Of(&t.cfg).Window,
+			Window:    tuning.Of(&t.cfg.limits).Window,
 			AwaitWake: func(ctx context.Context) { t.awaitWake(ctx, m) },
 		},
 	}
