@@ -166,12 +166,13 @@ func TestDrainAfterSegmentsHaveMoved(t *testing.T) {
 	})
 }
 
-// TestDrainOntoFullNodes has room for three copies of a file on four nodes, but not on three.
+// TestDrainOntoFullNodes has room for three copies of a file on four nodes, but on three only within their reserves.
+// A node may rank for any share of the segments, so the write must fit even if two nodes get all of them.
 func TestDrainOntoFullNodes(t *testing.T) {
 	t.Parallel()
 	simulate(t, withQuotas(4, 16*mib), func(t *testing.T, net *testnet.Net) {
 		ctx, n := t.Context(), net.Node(3)
-		_, err := net.Node(0).Tree().Put(ctx, tempFile(t, uniqueLines(14, 17*mib)), "/big", node.PutOptions{}, nil)
+		_, err := net.Node(0).Tree().Put(ctx, tempFile(t, uniqueLines(14, 14*mib)), "/big", node.PutOptions{}, nil)
 		noError(t, err)
 		st, err := n.Drain(ctx, node.DrainOptions{}, nil)
 		if !errors.Is(err, node.ErrNotDrained) || !strings.Contains(err.Error(), "the missing copies take") || st.Lacking == 0 {
