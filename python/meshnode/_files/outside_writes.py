@@ -81,9 +81,12 @@ class Left(NamedTuple):
     modified: int = 0
 
     def is_here(self) -> bool:
-        """Reports whether this process has the very same file, because it shares the worker's disk."""
-        paths = (self.path, os.path.expanduser(self.name)) if self.path else ()
-        return any(here.inode == self.inode and here.modified >= self.modified for here in map(stamp, paths) if here)
+        """Reports whether this process finds the very same file by its name, because it shares the worker's disk.
+
+        A readable file in the home of the node's user is not enough, because ~ may be another directory here.
+        """
+        here = stamp(os.path.expanduser(self.name)) if self.path else None
+        return here is not None and here.inode == self.inode and here.modified >= self.modified
 
 
 class Writes:
