@@ -39,7 +39,7 @@ class Scenario(NamedTuple):
     prints: str = ""
     returns: Mapping[str, str | None] = {}  # what the caller then has; a pattern matches one file, or none
     names: str = ""  # a text of a warning
-    unsent: str = ""  # a text of a warning that only submit prints
+    unsent: str = ""  # a text of a warning that only submit and each print
 
 
 # Outside a sandbox, the home is the working directory or the node's own.
@@ -178,7 +178,7 @@ class TestFrontEnds(unittest.TestCase):
                     lost = errors[number].partition("are lost: ")[2]
                     self.assertIn(next(iter(scenario.returns)), lost, errors[number])
                     continue
-                names = scenario.names or (scenario.unsent if front == "submit" else "")
+                names = scenario.names or (scenario.unsent if front in ("submit", "each") else "")
                 self.assertIn(names, errors[number])
                 self.assertTrue(names or "warning" not in errors[number], errors[number])
                 for pattern, text in scenario.returns.items():
