@@ -24,6 +24,8 @@ type JobQuery struct {
 	SkipBacklog bool
 	// CheckActors shows the job of a durable actor as waiting if its state is unavailable. The check takes time.
 	CheckActors bool
+	// DescribeCalls sets JobStatus.Call in the first thousand durable calls. That takes time too.
+	DescribeCalls bool
 }
 
 // JobList is a list of jobs, with the number of places that may hold others.

@@ -50,7 +50,7 @@ type JobStatus struct {
 	// Commands reports that the tasks run commands of "meshnode each". Each command produces a
 	// report with its output, its exit status and its files.
 	Commands bool `json:"commands"`
-	// RetryOf is the job whose failed commands this job reruns, if any.
+	// RetryOf is the job whose failed commands or calls this job reruns, if any.
 	RetryOf protocol.CID `json:"retry_of,omitempty"`
 	// LeftOut is JobSpec.LeftOut, once the job or one of its commands has failed, or it was canceled. Only the
 	// status of a single job has it.
@@ -89,6 +89,8 @@ type JobStatus struct {
 
 	// Image is the one in which the job's commands run. Only the status of a single job has it.
 	Image ImageName `json:"image,omitzero"`
+	// Call is nil unless the job is a durable call from Go. A list has it only with JobQuery.DescribeCalls.
+	Call *CallStatus `json:"call,omitempty"`
 	// Service is nil unless the job is a service.
 	Service *ServiceStatus `json:"service,omitempty"`
 	// Schedule is set if the job has a start time ahead, or repeats. The commands of a job that repeats are its runs.

@@ -2,11 +2,14 @@ package node
 
 import (
 	"context"
+	"fmt"
 	"io"
+	"reflect"
 	"time"
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/core/job/batch"
+	"github.com/meshnode/meshnode/internal/core/pool/durable"
 	"github.com/meshnode/meshnode/internal/feature/commands/leftover"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -15,11 +18,12 @@ import (
 // "meshnode each". Its methods fail with ErrUnknownJob, and with ErrInput for any other kind of job.
 type Batch struct {
 	service   *batch.Service
+	calls     *durable.Service
 	leftovers *leftover.Service // may be nil
 }
 
 // Batch returns the node's access to jobs of shell commands.
-func (n *Node) Batch() *Batch { return &Batch{n.core.Batch, n.features.leftovers} }
+func (n *Node) Batch() *Batch { return &Batch{n.core.Batch, n.core.Durable, n.features.leftovers} }
 
 // Commands returns the current state of a job's commands, in order. For a retry, they include the
 // commands that earlier jobs ran successfully.
@@ -29,7 +33,15 @@ func (b *Batch) Commands(ctx context.Context, job protocol.CID) ([]api.CommandSt
 
 // Retry submits a new job that reruns the commands that failed or have no result. It fails as Submit
 // does, with ErrNotFinished if the job has not ended, and with ErrInput if nothing failed.
+//
+// It also takes a durable call, with the zero spec, and then does what Job.Retry of package call does.
 func (b *Batch) Retry(ctx context.Context, job protocol.CID, spec api.RetrySpec) (api.Retried, error) {
+	if call, _ := b.calls.Find(ctx, job, false); call != nil { // an error recurs below
+		if !reflect.ValueOf(spec).IsZero() {
+			return api.Retried{}, fmt.Errorf("%w: job %s is a call from Go, whose retry takes no files and no options", ErrInput, job)
+		}
+		return b.calls.Retry(ctx, call, call.Manifest.Name)
+	}
 	return b.service.Retry(ctx, job, spec)
 }
 

@@ -54,6 +54,9 @@ type Config struct {
 	// Portable marks a node that may sleep or leave at any time, such as a laptop. The mesh then prefers
 	// other nodes as coordinators and as holders of data. It is not detected automatically.
 	Portable bool
+	// Majority prefers waiting to duplicates. While the node reaches no majority of its region's storing members, it
+	// accepts no job and starts none. Set it on all of them; docs/reference/calls.md says what it then guarantees.
+	Majority bool
 	// OnEvent is a shell command that gets each MeshEvent as a line of JSON on its standard input, at least once.
 	OnEvent string
 
@@ -98,7 +101,7 @@ func (c Config) core() core.Config {
 	return core.Config{
 		Dir: c.Dir, Name: c.Name, Version: c.Version,
 		Listen: c.Listen, Announce: c.Announce, Bootstrap: c.Bootstrap, Join: c.Join, Region: c.Region,
-		MDNS: c.MDNS, NoNAT: c.NoNAT, NoRelay: c.NoRelay, Portable: c.Portable,
+		MDNS: c.MDNS, NoNAT: c.NoNAT, NoRelay: c.NoRelay, Portable: c.Portable, Majority: c.Majority,
 		Slots: c.Slots, Memory: c.Memory, Labels: c.Labels, Funcs: c.Funcs, GPUs: c.GPUs, Resources: c.Resources,
 		Quota: c.Quota, SpreadAbove: c.SpreadAbove,
 		Boot: restart.Boot(c.Restart), NoCrashOutput: c.NoCrashOutput, Logger: c.Logger, Faults: c.faults(), Testing: c.Testing,

@@ -57,8 +57,14 @@ func (n *Node) FindJobs(ctx context.Context, query JobQuery) (JobList, error) {
 	if query.CheckActors {
 		n.features.actors.Annotate(ctx, list.Jobs)
 	}
+	if query.DescribeCalls {
+		n.core.Durable.DescribeAll(ctx, list.Jobs)
+	}
 	return list, err
 }
+
+// CallStatus describes a durable call in a JobStatus. See [api.CallStatus].
+type CallStatus = api.CallStatus
 
 // JobList is a list of jobs, with the number of places that may hold others. See [api.JobList].
 type JobList = api.JobList
@@ -88,6 +94,7 @@ func (n *Node) JobStatus(ctx context.Context, job protocol.CID) (JobStatus, erro
 	if err == nil {
 		n.features.access.Finder.Annotate(ctx, &st)
 		n.features.watcher.Annotate(ctx, &st)
+		n.core.Durable.Describe(ctx, &st)
 	}
 	return st, err
 }

@@ -76,6 +76,13 @@ func (n *Node) Close() error {
 	return n.core.Close()
 }
 
+// Shutdown stops the node gracefully, as for a deploy. The node takes no new work, finishes the tasks and calls that it
+// runs together with their subtasks, hands over what only it has, and closes. If ctx ends first, Shutdown closes the node
+// at once and returns an error that wraps the context's; the interrupted calls run again.
+//
+// The context of Start must not end before Shutdown has returned, because that stops the node like Close.
+func (n *Node) Shutdown(ctx context.Context) error { return n.core.Shutdown(ctx) }
+
 // Ready returns a channel that is closed when the node is listening and has joined or founded its
 // mesh.
 func (n *Node) Ready() <-chan struct{} { return n.core.Mesh.Ready() }

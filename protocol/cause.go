@@ -21,6 +21,7 @@ const (
 	CauseSilent     Cause = "silent"     // the job waits, because the nodes that run its tasks are silent
 	CauseAway       Cause = "away"       // the job waits, because nodes that are out of reach may be running it
 	CauseCutOff     Cause = "cut_off"    // the node that reports the job reaches none of the nodes that know it
+	CauseParent     Cause = "parent"     // the job was canceled together with the job that had submitted it
 )
 
 // Lack names what keeps a node from running a task. A reader ignores a value that it does not know.

@@ -132,6 +132,10 @@ type Failure struct {
 	Crash Crash `cbor:"112,keyasint,omitempty"`
 	// Permanent means that a program must not be tried again after this failure.
 	Permanent bool `cbor:"170,keyasint,omitempty"`
+	// These may go with the code TryAgain. Why is the error of a Go function. NotBefore is the time of the next attempt
+	// by the mesh's clock, and replaces RetryDelay.
+	Why       string    `cbor:"171,keyasint,omitempty"`
+	NotBefore time.Time `cbor:"172,keyasint,omitzero"`
 }
 
 // FailedItem is an item that failed its whole run, as in a map without partial results.
@@ -314,7 +318,10 @@ func (f *Failure) bounded() bool {
 	if !f.Kind.known() || !f.Task.valid() || !f.Item.bounded() {
 		return false
 	}
-	longest := max(len(f.Text), len(f.Input), len(f.Reason))
+	if !f.NotBefore.IsZero() && !timeBounded(f.NotBefore) {
+		return false
+	}
+	longest := max(len(f.Text), len(f.Input), len(f.Reason), len(f.Why))
 	return len(f.Tail) <= MaxTail && longest <= MaxText && f.Memory >= 0
 }
 

@@ -41,6 +41,8 @@ const (
 	FeatureSmallJobs // CommitSmallCall and Ack.Root
 	FeatureBacklog   // Ping.Vouches, CompareJobsCall and HandJobsCall
 	FeatureSharedEnv // Secrets.Shared
+	FeatureBackoff   // ManifestBackoff and Failure.NotBefore
+	FeatureItemCalls // Manifest.CallsEachItem
 )
 
 // features gives each feature its level. A node of levelLabeled states no level, so each of its features has a
@@ -82,6 +84,8 @@ var features = [...]struct {
 	FeatureSmallJobs: {level: LevelSmallJobs},
 	FeatureBacklog:   {level: LevelSmallJobs},
 	FeatureSharedEnv: {level: LevelSmallJobs},
+	FeatureBackoff:   {level: LevelSmallJobs},
+	FeatureItemCalls: {level: LevelSmallJobs},
 }
 
 // Label returns the label that a job requires in order to run only on nodes with the feature. It is empty if

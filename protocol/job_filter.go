@@ -104,6 +104,8 @@ type JobFilter struct {
 	// SkipBacklog lets a node leave out the small jobs without secrets that wait on its disk, such as durable calls
 	// behind others. Matches ignores it.
 	SkipBacklog bool `cbor:"10,keyasint,omitempty"`
+	// NamePrefix selects the jobs whose names begin with it. Nodes of earlier releases ignore it.
+	NamePrefix string `cbor:"11,keyasint,omitempty"`
 }
 
 func (f *JobFilter) bounded() bool {
@@ -131,6 +133,8 @@ func (f *JobFilter) isMetBy(b *JobBrief) bool {
 	case len(f.Submitters) > 0 && !slices.Contains(f.Submitters, b.Submitter):
 		return false
 	case f.RetryOf.Defined() && f.RetryOf != b.RetryOf:
+		return false
+	case !strings.HasPrefix(b.Name, f.NamePrefix):
 		return false
 	case b.Phase != PhaseOpen && b.Finished.Before(f.Since) && b.Started.Before(f.Since):
 		return false

@@ -55,9 +55,11 @@ type JobState struct {
 	Region     string          `cbor:"29,keyasint"`           // region whose members coordinate the job
 	Errands    bool            `cbor:"30,keyasint,omitempty"` // the results are command reports (see internal/core/task/shellcmd)
 	Unwell     int             `cbor:"31,keyasint,omitempty"` // failed commands of such a job
-	RetryOf    CID             `cbor:"42,keyasint,omitzero"`  // see Manifest.Retry
+	RetryOf    CID             `cbor:"42,keyasint,omitzero"`  // see Manifest.RetryOf
 	// CommandsDone counts the commands of such a job that have ended, including failed ones.
 	CommandsDone int `cbor:"32,keyasint,omitempty"`
+	// FailedRuns counts the failed runs in the job's ledger. Earlier releases omit it.
+	FailedRuns int `cbor:"171,keyasint,omitempty"`
 	// Items is Manifest.Items, and ItemsDone counts those of finished tasks. Unwell counts the failed.
 	Items     int `cbor:"50,keyasint,omitempty"`
 	ItemsDone int `cbor:"51,keyasint,omitempty"`
@@ -157,4 +159,7 @@ type TaskRun struct {
 	// Superseded means that the run was stopped in favor of another one. Left then takes the place of Stopped.
 	Superseded bool `cbor:"90,keyasint,omitempty"`
 	Left       CID  `cbor:"91,keyasint,omitzero"`
+	// Why is that of the Failure. Blameless means that the failure was not the program's, and is no attempt.
+	Why       string `cbor:"171,keyasint,omitempty"`
+	Blameless bool   `cbor:"172,keyasint,omitempty"`
 }

@@ -24,9 +24,14 @@ func KeyedJobName(scope, key string) EntryName {
 	return EntryName{Space: SpaceLocks, Key: keyedJobPrefix + hex.EncodeToString(sum[:])}
 }
 
+// IsKeyedJob reports whether the name is from KeyedJobName.
+func (n EntryName) IsKeyedJob() bool {
+	return n.Space == SpaceLocks && strings.HasPrefix(n.Key, keyedJobPrefix)
+}
+
 // KeyedJob returns the job that an entry records, if it does. The entry may be nil.
 func (e *Entry) KeyedJob() (job KeyedJob, ok bool) {
-	if e == nil || e.Space != SpaceLocks || !strings.HasPrefix(e.Key, keyedJobPrefix) {
+	if e == nil || !(EntryName{Space: e.Space, Key: e.Key}).IsKeyedJob() {
 		return job, false
 	}
 	return job, Decode(e.Value, &job) == nil

@@ -36,6 +36,9 @@ const ManifestCoordinated = 7
 // coordinators with FeatureCalls.
 const ManifestDelayed = 8
 
+// ManifestBackoff is ManifestDelayed with Policy.Backoff. Such a job needs coordinators with FeatureBackoff.
+const ManifestBackoff = 9
+
 // ErrManifest is returned for a manifest that is malformed, unsigned or exceeds a limit.
 var ErrManifest = errors.New("bad manifest")
 
@@ -91,7 +94,7 @@ type Manifest struct {
 	// Level is that of the submitter, and selects the rules for failed runs. It needs no version: a node that ignores
 	// it applies the earlier rules.
 	Level Level `cbor:"level,omitempty"`
-	// Origin needs no version: it only orders tasks, and carries a trace.
+	// Origin needs no version: a node that ignores it orders tasks differently, and lets a job outlive its parent.
 	Origin Origin `cbor:"origin,omitzero"`
 	// Early means that the submitter's node is the job's first coordinator, and may run its tasks
 	// before the commit. A node that ignores this waits for the commit, and at worst repeats tasks.
@@ -156,10 +159,12 @@ func (s *Seen) SignManifest(m Manifest, key crypto.PrivKey) ([]byte, error) {
 		return nil, fmt.Errorf("signing a manifest: %w", err)
 	}
 	m.Submitter = id
-	if m.Version < ManifestSHA || m.Version > ManifestDelayed {
+	if m.Version < ManifestSHA || m.Version > ManifestBackoff {
 		return nil, fmt.Errorf("%w: version %d cannot be written", ErrManifest, m.Version)
 	}
 	switch {
+	case m.BacksOff():
+		m.Version = ManifestBackoff
 	case m.Delayed():
 		m.Version = ManifestDelayed
 	case m.Coordinated():
@@ -191,6 +196,17 @@ func (m *Manifest) Coordinated() bool {
 
 // Delayed reports whether m requires ManifestDelayed.
 func (m *Manifest) Delayed() bool { return !m.Schedule.IsZero() && !m.Policy.Script }
+
+// BacksOff reports whether m requires ManifestBackoff.
+func (m *Manifest) BacksOff() bool { return m.Policy.Backoff != Backoff{} }
+
+// ReadersNeed returns the feature that a node needs in order to read m, if some members may lack it.
+func (m *Manifest) ReadersNeed() (f Feature, isNeeded bool) {
+	if m.BacksOff() {
+		return FeatureBackoff, true
+	}
+	return FeatureCalls, m.Delayed()
+}
 
 // extended reports whether m sets a field that requires ManifestExtended.
 func (m *Manifest) extended() bool {
@@ -253,11 +269,11 @@ func readManifest(body []byte) (Manifest, error) {
 	switch head.Version {
 	case 1:
 		m, err = readV1(body)
-	case 2, 3, ManifestSHA, ManifestVersion, ManifestExtended, ManifestCoordinated, ManifestDelayed:
+	case 2, 3, ManifestSHA, ManifestVersion, ManifestExtended, ManifestCoordinated, ManifestDelayed, ManifestBackoff:
 		err = Decode(body, &m)
 		restoreStages(m.Stages)
 	default:
-		err = fmt.Errorf("version %d, this node knows 1 to %d: update it", head.Version, ManifestDelayed)
+		err = fmt.Errorf("version %d, this node knows 1 to %d: update it", head.Version, ManifestBackoff)
 	}
 	m.Submitter = head.Submitter
 	return m, err
@@ -384,6 +400,14 @@ func (m *Manifest) Closure() []CID {
 		add(m.Secrets.Envelope)
 	}
 	return out
+}
+
+// RetryOf returns the job that this one retries, or the zero CID.
+func (m *Manifest) RetryOf() CID {
+	if m.Retry != nil {
+		return m.Retry.Job
+	}
+	return m.Origin.Retries
 }
 
 // Tasks returns the number of tasks in all stages.

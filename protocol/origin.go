@@ -23,6 +23,10 @@ type Origin struct {
 	// TraceParent and TraceState are the fields of the W3C Trace Context.
 	TraceParent string `cbor:"2,keyasint,omitempty"`
 	TraceState  string `cbor:"3,keyasint,omitempty"`
+	// Parent is the nearest job above the work. If a manifest names one, canceling that job cancels this one too.
+	Parent CID `cbor:"4,keyasint,omitzero"`
+	// Retries is the durable call that this one repeats, if any.
+	Retries CID `cbor:"5,keyasint,omitzero"`
 }
 
 func (o *Origin) bounded() bool {
@@ -42,6 +46,8 @@ type CallHeader struct {
 	Held   []Holding `cbor:"3,keyasint,omitempty"` // by the call's ancestors
 	// Priority is that of the nearest job above the call. The jobs that the call submits inherit it.
 	Priority int `cbor:"4,keyasint,omitempty"`
+	// MayCut means that the caller accepts a reply with the values of only the first items.
+	MayCut bool `cbor:"5,keyasint,omitempty"`
 }
 
 // Bounded reports whether a header from a peer is within its limits.

@@ -64,6 +64,8 @@ type Policy struct {
 	// Tries is how often a task is run while its program fails, with a growing delay; see RetryDelay. By default a
 	// shell command runs once, and any other program until two nodes have seen the same failure.
 	Tries int `cbor:"tries,omitempty" json:"tries,omitempty"`
+	// Backoff replaces RetryDelay.
+	Backoff Backoff `cbor:"backoff,omitzero" json:"backoff,omitzero"`
 	// Script marks the shell commands of "meshnode submit", which may run for a long time. Each has a
 	// checkpoint, its log includes its standard output, and it is not restarted on a brief silence.
 	Script bool `cbor:"script,omitempty" json:"script,omitempty"`
@@ -155,6 +157,8 @@ func (p Policy) check() error {
 		return fmt.Errorf("%d tasks at once, %v between them", p.AtOnce, p.Delay)
 	case p.TimeLimit < 0 || p.TimeLimit > MaxLife:
 		return fmt.Errorf("a time limit of %v, at most %v", p.TimeLimit, MaxLife)
+	case !p.Backoff.valid():
+		return fmt.Errorf("a backoff from %v to %v", p.Backoff.First, p.Backoff.Max)
 	case p.Memo && p.Once:
 		return errors.New("results of tasks with side effects cannot be reused")
 	case p.Retries < 0 || p.Retries > MaxRetries:

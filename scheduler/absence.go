@@ -31,6 +31,7 @@ const (
 // Invariants:
 //   - A stationary node is held for protocol.Grace at most, and never for a portable one.
 //   - A job is held only if some member that is out of reach could run it.
+//   - Neither applies to a node that lacks the majority which it requires.
 type absence struct {
 	plan    *Plan
 	role    *role
@@ -41,6 +42,7 @@ type absence struct {
 	begun   time.Time // when the job began on this node, if it did
 	isNew   bool      // it has begun since the last tick
 
+	needsMajority bool      // see RequireMajority
 	majoritySince time.Time // since when portable nodes alone have been a majority
 	metSince      time.Time // since when this portable node has seen a stationary one
 }
@@ -54,6 +56,9 @@ func (s *Steward) SetMissing(nodes []Node) {
 		return !expected && !n.Guest
 	})
 }
+
+// RequireMajority holds the job for as long as this node reaches no majority of the storing members.
+func (s *Steward) RequireMajority() { s.absence.needsMajority = true }
 
 // SetAwake sets the time at which this node started or last woke.
 func (s *Steward) SetAwake(at time.Time) {
@@ -193,6 +198,11 @@ func (a *absence) hold(now time.Time) wait {
 		a.majoritySince = cmp.Or(a.majoritySince, now)
 	}
 
+	if a.needsMajority && a.role.acting && !a.isMajority(a.silentAfterTakeover(now)) {
+		const format = "node %s requires a majority of the storing nodes, and reaches none; the job continues when more are back"
+		return wait{fmt.Sprintf(format, a.role.node), protocol.CauseAway}
+	}
+
 	onlyHere := a.needsOnlySubmitter() || a.plan.takenOver() && a.cluster.portables[a.role.node]
 	if onlyHere || !a.role.acting {
 		return wait{}
@@ -208,6 +218,21 @@ func (a *absence) hold(now time.Time) wait {
 		return wait{text, protocol.CauseAway}
 	}
 	return wait{}
+}
+
+// silentAfterTakeover returns the silent coordinators, unless this node is the first. It may be the one that is cut off,
+// which the failure detector takes longer to notice than a takeover does. The silence of later coordinators means nothing
+// to the first, because they may have parked the job.
+func (a *absence) silentAfterTakeover(now time.Time) (silent []peer.ID) {
+	if slices.Index(a.role.coordinators, a.role.node) < 1 {
+		return nil
+	}
+	for _, id := range a.role.coordinators {
+		if id != a.role.node && a.role.silence(now, id) >= protocol.RankWait {
+			silent = append(silent, id)
+		}
+	}
+	return silent
 }
 
 // isMajority reports whether this node reaches most of the storing members.

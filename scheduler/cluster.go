@@ -142,7 +142,7 @@ func (cl *cluster) barsStart(stage int) bool {
 	if !cl.onHold() || len(m.Stages[stage].Steps) == 0 || m.Policy.Once {
 		return false
 	}
-	return m.Traits().Commands || m.Items > 0
+	return m.Traits().Commands || m.Items > 0 || m.Policy.NoBackups
 }
 
 // capable returns the live nodes that can run a stage's tasks now, sorted by ID.
@@ -179,7 +179,18 @@ func (cl *cluster) findAble(stage int) []Node {
 	if !slices.ContainsFunc(cl.live, isUnable) { // thousands of waiting jobs would each keep a copy
 		return slices.Clip(cl.live)
 	}
-	return slices.DeleteFunc(slices.Clone(cl.live), isUnable)
+	able := slices.DeleteFunc(slices.Clone(cl.live), isUnable)
+	if len(able) > 0 || cl.plan.Manifest.Origin.Depth == 0 {
+		return able
+	}
+
+	// A draining node takes a subtask if one of its own runs may be waiting for it; see Worker.Drain.
+	for _, n := range cl.live {
+		if n.Draining = false; !isUnable(n) {
+			able = append(able, n)
+		}
+	}
+	return able
 }
 
 // findSorted returns the node with the given ID, or nil. The list must be sorted by ID.

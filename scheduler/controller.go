@@ -115,6 +115,12 @@ func (b *batch) offer(now time.Time) ([]Effect, wait) {
 
 func (*batch) returned(time.Time, peer.ID, *protocol.Return) []Effect { return nil }
 
-func (*batch) idleUntil(time.Time) time.Time { return time.Time{} }
+func (b *batch) idleUntil(now time.Time) time.Time {
+	if !b.claims.empty() {
+		return time.Time{}
+	}
+	_, due := b.plan.backsOffUntil(b.clock.at(now))
+	return due
+}
 
 func (*batch) describe(time.Time, *protocol.JobState) {}

@@ -71,6 +71,7 @@ type Steward struct {
 	waits         bool      // see noteRest
 	restsUntil    time.Time // see RestsUntil
 	postponed     bool      // see Parking.SetPostponed
+	isOrphan      bool      // see ParentCanceled
 	dormant       bool      // see noteDormancy
 	wakesUntil    time.Time // see wakeWait
 	settled       time.Time // when the result was last replicated

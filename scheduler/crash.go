@@ -19,8 +19,7 @@ func CrashOf(k protocol.Key, inputs protocol.Digest, crash protocol.Crash, text 
 
 // HasSuspect reports whether one of some tasks was running when a node crashed.
 func (p *Plan) HasSuspect(tasks []protocol.Awarded) bool {
-	isCrash := func(s statement) bool { return failure.FaultOf(s.open.Run) == failure.Crash }
-	return slices.ContainsFunc(tasks, func(t protocol.Awarded) bool { return slices.ContainsFunc(p.Ledger.facts.runs[t.Task], isCrash) })
+	return slices.ContainsFunc(tasks, func(t protocol.Awarded) bool { return failure.IsSuspect(p.Ledger.Failures(t.Task)) })
 }
 
 // WhyGivenUp returns why task k must not run again because of its crashes, or "".

@@ -196,11 +196,19 @@ func (p *Plan) succeeded(k protocol.Key) bool {
 // its first error instead.
 func (p *Plan) failsProvisionally() bool { return p.Ledger.merges && p.traits.Merges }
 
-// keepsLiveRuns reports whether a run of task k outlives the failure of another, and two live runs are reduced
-// to one. A job that allows backup runs takes the first result instead, or a stuck run would block it.
-func (p *Plan) keepsLiveRuns(k protocol.Key) bool {
-	return p.Ledger.merges && len(p.Manifest.Stages[k.Stage].Steps) > 0 && !allowsBackups(p.Manifest, k.Stage)
+// reducesRuns reports whether the job's programs may have side effects, so that its coordinator compares their runs.
+func (p *Plan) reducesRuns() bool {
+	return p.Ledger.merges || p.Manifest.Policy.NoBackups && p.Manifest.Mode != protocol.Strict && !p.traits.Replicas
 }
+
+// wantsOneRun reports whether two live runs of task k are reduced to one. A job that allows backup runs takes the first
+// result instead, or a stuck run would block it.
+func (p *Plan) wantsOneRun(k protocol.Key) bool {
+	return p.reducesRuns() && len(p.Manifest.Stages[k.Stage].Steps) > 0 && !allowsBackups(p.Manifest, k.Stage)
+}
+
+// keepsLiveRuns reports whether a run of task k also outlives the failure of another.
+func (p *Plan) keepsLiveRuns(k protocol.Key) bool { return p.Ledger.merges && p.wantsOneRun(k) }
 
 // describeMerge adds to a job's state what the merging of partitions has done to it.
 func (p *Plan) describeMerge(st *protocol.JobState) {

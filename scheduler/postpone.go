@@ -1,12 +1,14 @@
 package scheduler
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/scheduler/internal/failure"
 )
 
 // Parking lets a node keep most of a long queue on its disk. The node asks each coordinator what it needs, postpones
@@ -35,6 +37,8 @@ const (
 type Obstacle struct {
 	Until time.Time      // when the job should be tried again, by the mesh's clock; may be zero
 	After []protocol.CID // the jobs that must end first
+	// IsStart means that Until follows from the ledger, as a start time does, so that all coordinators know it.
+	IsStart bool
 }
 
 // retryStuckAfter is when a job should be tried again whose obstacle has no known end.
@@ -54,7 +58,8 @@ func (p Parking) Need(now time.Time) (Need, Obstacle) {
 		return NeedsTime, Obstacle{}
 	}
 
-	if o := (Obstacle{Until: s.controller.idleUntil(now), After: s.plan.After.Pending()}); !o.Until.IsZero() || len(o.After) > 0 {
+	start := s.controller.idleUntil(now)
+	if o := (Obstacle{Until: start, IsStart: !start.IsZero(), After: s.plan.After.Pending()}); o.IsStart || len(o.After) > 0 {
 		return NeedsChange, o
 	}
 	if !s.role.acting {
@@ -86,7 +91,7 @@ func (p Parking) mustEnd(now time.Time) bool {
 	s := p.s
 	until := s.plan.Manifest.RunUntil
 	isOverdue := !until.IsZero() && s.clock.at(now).After(until)
-	if isOverdue || s.plan.Ledger.Fact(protocol.Stopped) != nil {
+	if isOverdue || s.isOrphan || s.plan.Ledger.Fact(protocol.Stopped) != nil {
 		return true
 	}
 	if s.plan.Done() == 0 {
@@ -106,7 +111,8 @@ func (p Parking) stuckUntil(now time.Time) time.Time {
 
 	switch {
 	case s.waiting.cause == protocol.CauseOther:
-		return s.retries.nextAttempt(now, now.Add(retryStuckAfter))
+		_, due := s.retries.nextAttempt(now)
+		return cmp.Or(due, now.Add(retryStuckAfter))
 	case s.waiting.cause == protocol.CauseAway:
 	case p.isShunned():
 		return now.Add(retryStuckAfter)
@@ -140,19 +146,6 @@ func (p Parking) isShunned() bool {
 		isShunned = true
 	}
 	return isShunned
-}
-
-// nextAttempt returns when the next attempt of a failed task is due, or otherwise if none is waiting for its time.
-func (r *retries) nextAttempt(now, otherwise time.Time) (soonest time.Time) {
-	for _, at := range r.attempts {
-		if at.After(now) && (soonest.IsZero() || at.Before(soonest)) {
-			soonest = at
-		}
-	}
-	if soonest.IsZero() {
-		return otherwise
-	}
-	return soonest
 }
 
 // SetPostponed sets whether the job must leave free room to others. It then makes no offers and returns its tickets,
@@ -203,6 +196,9 @@ func (p *Plan) DescribeParked(at time.Time, st *protocol.JobState) {
 	if begin := p.Manifest.Schedule.Begin; at.Before(begin) {
 		st.Schedule.Next = begin
 		why = waitUntil(begin)
+	}
+	if k, due := p.backsOffUntil(at); !due.IsZero() {
+		why = p.awaitAttempt(k, failure.Attempts(p.Ledger.Failures(k)), due)
 	}
 	if len(p.After.pending) > 0 {
 		_, why = p.After.decide(p.Job)

@@ -40,13 +40,14 @@ type inputBackoff struct {
 //   - Failures to read an input lead to at most one Check for each task and tick.
 type retries struct {
 	plan    *Plan
+	clock   *jobClock
 	cluster *cluster
 	claims  *claimTracker
 	space   *spaceWait
 	blame   *failure.Blame
 
 	failedAt  map[protocol.Key]time.Time    // the last failure of each task
-	attempts  map[protocol.Key]time.Time    // when the next attempt of a task is due
+	attempts  map[protocol.Key]time.Time    // when the next attempt of a task is due; see dueAt
 	leftovers map[protocol.Key]time.Time    // until when a rank that has voided a task's failure may last
 	inputs    map[protocol.Key]inputBackoff // tasks that could not read an input
 	unchecked map[protocol.Key]bool         // such failures that checkInputs has not seen yet
@@ -59,7 +60,7 @@ type retries struct {
 
 func newRetries(s *Steward) *retries {
 	return &retries{
-		plan: s.plan, cluster: s.cluster, claims: s.claims, space: s.space, blame: failure.NewBlame(s.plan.Manifest),
+		plan: s.plan, clock: s.clock, cluster: s.cluster, claims: s.claims, space: s.space, blame: failure.NewBlame(s.plan.Manifest),
 		failedAt:    map[protocol.Key]time.Time{},
 		attempts:    map[protocol.Key]time.Time{},
 		leftovers:   map[protocol.Key]time.Time{},
@@ -97,8 +98,14 @@ func (r *retries) failed(now time.Time, by peer.ID, run *protocol.Failure) {
 	r.failedAt[k] = now
 	r.blameFor(failure.Where(r.plan.Manifest, &protocol.Fact{By: by, Run: run}), run)
 	switch fault := failure.FaultOf(run); {
+	case fault == failure.Program && !run.NotBefore.IsZero():
+		r.attempts[k] = now
 	case fault == failure.Program:
 		r.attempts[k] = now.Add(r.rule(k).Delay)
+	case fault == failure.Crash:
+		if delay := failure.CrashDelay(r.plan.Ledger.Failures(k)); delay > 0 {
+			r.attempts[k] = now.Add(delay)
+		}
 	case fault == failure.Unavailable:
 		r.unavailable[by] = true
 	case run.Kind == protocol.FailInput:
@@ -158,7 +165,7 @@ func (r *retries) received(now time.Time, receipt *protocol.Receipt) {
 
 // delayed reports whether task k must not be retried yet.
 func (r *retries) delayed(now time.Time, k protocol.Key) bool {
-	isEarly := r.inputs[k].until.After(now) || r.attempts[k].After(now) || r.leftovers[k].After(now)
+	isEarly := r.inputs[k].until.After(now) || r.dueAt(now, k).After(now) || r.leftovers[k].After(now)
 	return isEarly || r.awaitsVerdict(now, k)
 }
 

@@ -150,24 +150,16 @@ func (r *retries) whyWaiting(now time.Time) wait {
 	if len(r.failedAt) == 0 || !r.claims.empty() {
 		return wait{}
 	}
-	next := r.plan.Ready(1, func(k protocol.Key) bool { return r.plan.closed(k) || r.attempts[k].After(now) })
+	next := r.plan.Ready(1, func(k protocol.Key) bool { return r.plan.closed(k) || r.dueAt(now, k).After(now) })
 	if len(next) > 0 {
 		return r.whyPatient(now, next[0])
 	}
 
-	var first protocol.Key
-	var soonest time.Time
-	for _, k := range sortedKeys(r.attempts) {
-		if at := r.attempts[k]; at.After(now) && (soonest.IsZero() || at.Before(soonest)) {
-			first, soonest = k, at
-		}
-	}
+	first, soonest := r.nextAttempt(now)
 	if soonest.Sub(now) <= RestEvery {
 		return wait{}
 	}
-	text := fmt.Sprintf("task %s has failed; attempt %d of %d is due at %s",
-		first, r.rule(first).Spent+1, r.plan.Manifest.Policy.Tries, soonest.UTC().Format(time.RFC3339))
-	return wait{text, protocol.CauseOther}
+	return r.plan.awaitAttempt(first, r.rule(first).Spent, r.clock.at(soonest))
 }
 
 // whyPatient explains that task k waits for another node.

@@ -17,7 +17,8 @@ import (
 const maxSilentRuns = 16
 
 // rivals watches the runs of a job that merges, where each side of a partition may have started its own. It lets
-// a live run outlive another's failure, and stops all but one of several live runs (rule R26).
+// a live run outlive another's failure, and stops all but one of several live runs (rule R26). It does the latter for
+// a durable call too.
 //
 // Invariants:
 //   - It acts only on runs that it has heard of within protocol.ClaimTTL, so it never stops a run in favor of
@@ -53,7 +54,7 @@ func (s *Steward) PingedRuns(now time.Time, from peer.ID, c *protocol.Claim) (ou
 	if s.tracksSupply(from) {
 		s.supply.pinged(now, from, c)
 	}
-	if !s.plan.Ledger.merges {
+	if !s.plan.reducesRuns() {
 		return nil
 	}
 	for i, k := range c.Tasks[:c.Running] {
@@ -112,7 +113,7 @@ func (r *rivals) reduce(now time.Time, k protocol.Key, run claim, freshFrom time
 	if r.plan.succeeded(k) {
 		return []Effect{r.claims.supersede(run.by, k)}
 	}
-	if !r.plan.keepsLiveRuns(k) || r.plan.Manifest.Policy.Once { // only the client of a shell knows which run it uses
+	if !r.plan.wantsOneRun(k) || r.plan.Manifest.Policy.Once { // only the client of a shell knows which run it uses
 		return nil
 	}
 

@@ -20,10 +20,11 @@ const (
 // caller may then leave the job out of its heartbeats, and announce it seldom. A dormant coordinator does
 // not take over from a silent one, but only from one that has left its view.
 func (s *Steward) Dormant() bool {
-	if s.plan.Manifest.Schedule.IsZero() || !s.Resting() {
+	if !s.Resting() {
 		return false
 	}
-	return s.dormant || !slices.Contains(s.role.coordinators, s.self)
+	hasStartTime := !s.plan.Manifest.Schedule.IsZero()
+	return s.dormant || hasStartTime && !slices.Contains(s.role.coordinators, s.self)
 }
 
 // noteDormancy decides whether the job is dormant. It must precede any change of the role.
@@ -54,17 +55,17 @@ type delayedBatch struct{ *batch }
 
 func (d *delayedBatch) run(now time.Time) ([]Effect, wait) {
 	reachedElsewhere := d.plan.Done() > 0 // by another coordinator's clock
-	if start := d.idleUntil(now); !start.IsZero() && !reachedElsewhere {
+	if start := d.nextStart(now); !start.IsZero() && d.claims.empty() && !reachedElsewhere {
 		return d.awaitStart(start)
 	}
 	return d.batch.run(now)
 }
 
 func (d *delayedBatch) idleUntil(now time.Time) time.Time {
-	if !d.claims.empty() {
-		return time.Time{}
+	if start := d.nextStart(now); !start.IsZero() && d.claims.empty() {
+		return start
 	}
-	return d.nextStart(now)
+	return d.batch.idleUntil(now)
 }
 
 func (d *delayedBatch) describe(now time.Time, st *protocol.JobState) {

@@ -7,6 +7,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/scheduler/internal/failure"
 	"github.com/meshnode/meshnode/scheduler/internal/lists"
 	"github.com/meshnode/meshnode/scheduler/internal/worker"
 )
@@ -24,6 +25,7 @@ func (p *Plan) State() protocol.JobState {
 		Ranks:     m.Ranks,
 		RunUntil:  m.RunUntil,
 		Copies:    m.Copies,
+		RetryOf:   m.RetryOf(),
 
 		Root:      p.Root(),
 		Total:     m.Tasks(),
@@ -36,6 +38,7 @@ func (p *Plan) State() protocol.JobState {
 
 		Workers:    p.Ledger.workers(),
 		Executions: p.Ledger.executions(),
+		FailedRuns: p.Ledger.facts.failed,
 		Ambiguous:  p.ambiguous || p.rivalRoots(),
 		Distrusted: p.Distrusted(),
 		Nodes:      slices.Sorted(slices.Values(p.stats.ranOn)),
@@ -48,9 +51,6 @@ func (p *Plan) State() protocol.JobState {
 	}
 	if m.Traits().Replicas {
 		st.Lapses = m.RunUntil
-	}
-	if m.Retry != nil {
-		st.RetryOf = m.Retry.Job
 	}
 	if c := p.Ledger.Fact(protocol.Committed); c != nil {
 		st.Started = c.At
@@ -87,6 +87,9 @@ func (p *Plan) State() protocol.JobState {
 	case protocol.Failed:
 		st.State, st.Freed = protocol.StateFailed, end.Freed
 		st.Cause, st.ExitStatus = end.Cause, end.ExitStatus
+		if p.IsCanceled() {
+			st.State = protocol.StateCancelled
+		}
 	case protocol.Cancelled, protocol.Removed: // a node may learn of the removal first
 		st.State = protocol.StateCancelled
 	}
@@ -202,6 +205,7 @@ func (p *Plan) Runs() []protocol.TaskRun {
 			out = append(out, protocol.TaskRun{
 				Task: k, Stage: p.Manifest.Stages[k.Stage].Name, Worker: f.By, Failed: f.Run.Text, Log: f.Run.Log, Tail: f.Run.Tail,
 				Item: f.Run.Item, Unavailable: worker.IsUnavailable(f.Run), Withdrawn: f.Run.IsWithdrawal(),
+				Why: f.Run.Why, Blameless: failure.FaultOf(f.Run) != failure.Program,
 			})
 		}
 	}

@@ -39,6 +39,9 @@ func (s *Steward) decide(now time.Time) []Effect {
 		s.waiting = wait{s.plan.awaitingSubmitter(), protocol.CauseOther}
 		return nil
 	}
+	if s.isOrphan && !s.plan.complete() {
+		return s.plan.endWithParent()
+	}
 	if effects := s.controller.outcome(now); effects != nil {
 		return s.end(now, effects)
 	}

@@ -92,12 +92,17 @@ func (s *Store) DeleteMeta(key string) error {
 // snapshot, so it does not see changes that fn makes. The function may retain value. An error from
 // fn stops the listing and is returned.
 func (s *Store) ListMeta(prefix string, fn func(key string, value []byte) error) error {
+	return s.ListMetaFrom(prefix, prefix, fn)
+}
+
+// ListMetaFrom is like ListMeta, but leaves out the keys that sort before first.
+func (s *Store) ListMetaFrom(prefix, first string, fn func(key string, value []byte) error) error {
 	release, err := s.use()
 	if err != nil {
 		return err
 	}
 	defer release()
-	return s.meta.scan(spaceKey(userSpace, prefix), nil, func(key, value []byte) (bool, error) {
+	return s.meta.scan(spaceKey(userSpace, prefix), spaceKey(userSpace, max(prefix, first)), func(key, value []byte) (bool, error) {
 		return true, fn(string(key[1:]), bytes.Clone(value))
 	})
 }

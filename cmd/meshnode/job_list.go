@@ -35,7 +35,7 @@ type jobListing struct {
 }
 
 func newJobList(a *app) *cobra.Command {
-	l := &jobListing{query: api.JobQuery{AllOpen: true, CheckActors: true}}
+	l := &jobListing{query: api.JobQuery{AllOpen: true, CheckActors: true, DescribeCalls: true}}
 	cmd := a.define(command{
 		use:     "ls",
 		aliases: []string{"list"},
@@ -178,7 +178,7 @@ func jobRows(jobs []node.JobStatus, names render.Names, now time.Time) [][]strin
 		}
 		s := render.Summarize(st)
 		rows = append(rows, []string{
-			st.Job.String(), render.OrDash(st.Name), s.State, s.Fraction, render.Time(st.Started),
+			st.Job.String(), render.JobTitle(st), s.State, s.Fraction, render.Time(st.Started),
 			names.Owner(st.Owner()), render.JobWhere(st, names), render.JobRunTime(st), render.JobElapsed(st, now),
 			cmp.Or(silenceNote(st, names), nextRunNote(st), reasons[st.Waiting]),
 		})

@@ -18,13 +18,16 @@ func newJobRetry(a *app) *cobra.Command {
 	var resume, wait bool
 	cmd := a.define(command{
 		use:   "retry JOB [SCRIPT]",
-		short: "Rerun the failed commands of a job",
+		short: "Rerun the failed commands or calls of a job",
 		details: `JOB is an ended job of meshnode submit or meshnode each. Retry submits a new job with the
 commands that failed or have no result, and prints its ID. The result of the new job is
 complete: it includes the commands that had succeeded.
 
 The commands get the files that were sent originally. SCRIPT is a fixed version of the
-job's script. Scripts continue from their checkpoints, unless you replace a file.`,
+job's script. Scripts continue from their checkpoints, unless you replace a file.
+
+JOB may also be a durable call from Go. It takes no options, and is retried only once: a
+second retry prints the same ID.`,
 		example: `meshnode job logs --failed JOB
 meshnode job result "$(meshnode job retry --wait JOB fixed.sh)"
 meshnode job retry JOB --file config.yaml --timeout 2h`,

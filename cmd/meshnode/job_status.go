@@ -110,6 +110,7 @@ func (x *invocation) warnOfRivalFiles(job protocol.CID) {
 // jobFacts lays out the rows of job status. Those that depend on the job's kind come from d.
 func jobFacts(st node.JobStatus, d render.Description, known render.Names) [][]string {
 	rows := render.Facts{{"job", st.Job.String()}, {"name", render.OrDash(st.Name)}, {"state", render.JobState(st)}}
+	rows = append(rows, render.CallFacts(st)...)
 	rows = append(rows, d.Progress...)
 	for _, p := range st.Preparing {
 		rows.Add("preparing", render.Preparation(p, known))

@@ -26,7 +26,7 @@ type Config struct {
 	Listen, Announce, Bootstrap []string
 	Join, Region                string
 	MDNS, NoNAT, NoRelay        bool
-	Portable                    bool
+	Portable, Majority          bool
 
 	Slots     int
 	Memory    int64

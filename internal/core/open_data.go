@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"os"
 
+	"github.com/libp2p/go-libp2p/core/peer"
+
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/base/filetree"
@@ -56,9 +58,13 @@ func (n *Node) openData() (err error) {
 	}
 	log := n.Config.Logger
 	n.Replicas = replica.New(replica.Config{Cluster: n.Cluster, Store: n.Store, Exchange: n.Exchange, Index: n.Mesh, Group: n.Group, Logger: log})
+	var fixed func() []peer.ID
+	if n.Config.Majority {
+		fixed = n.Cluster.AllStoring
+	}
 	n.Entries, err = entries.New(entries.Config{
 		ID: n.Mesh.ID(), Boot: n.Mesh.Boot(), Mesh: n.Mesh, Region: n.Mesh, Wire: n.Wire, Store: n.Store.Entries(), Logger: log,
-		Live: n.Cluster.Storing, Clock: n.Clock.Now, Over: n.Group.Err, MayWrite: n.mayWrite, Refused: n.Refused.Refuse,
+		Live: n.Cluster.Storing, Fixed: fixed, Clock: n.Clock.Now, Over: n.Group.Err, MayWrite: n.mayWrite, Refused: n.Refused.Refuse,
 		Portables: func() scheduler.Portables { return n.Cluster.HolderRanking().Portables }, Skipped: n.Cluster.WarnSkipped,
 		Stored: n.entryStored, HandedOver: func(e *protocol.Entry) { n.Content.HandedOver(e) },
 	})
@@ -153,7 +159,7 @@ func (n *Node) openMaintenance() error {
 	server := replica.NewServer(n.Replicas, n.Engine, n.localShortage, n.Collector.Evict)
 	n.Drainer = repair.NewDrainer(repair.DrainConfig{
 		Loop: n.Repair, Worker: n.Engine, Submitter: n.Submit.EarlyJobs, Leave: n.stop, Registers: n.Registers,
-		Checkpoints: n.Checkpoints, HandKeys: n.jobKeys.HandOver, Processes: n.Calls.Processes,
+		Checkpoints: n.Checkpoints, HandKeys: n.jobKeys.HandOver, Processes: n.runningCalls,
 		Quiesce: func(ctx context.Context) error { return cmp.Or(server.Quiesce(ctx), n.Content.AdoptLegacy(ctx)) },
 	})
 	n.Pause = pause.New(pause.Config{Dir: c.Dir, Worker: n.Engine, Members: n.Mesh, Logger: c.Logger, Busy: c.Busy, Watch: c.WatchBusy})

@@ -21,6 +21,7 @@ import (
 	"github.com/meshnode/meshnode/internal/core/job/submit"
 	"github.com/meshnode/meshnode/internal/core/pool/activity"
 	"github.com/meshnode/meshnode/internal/core/pool/callhost"
+	"github.com/meshnode/meshnode/internal/core/pool/durable"
 	"github.com/meshnode/meshnode/internal/core/pool/mapfunc"
 	"github.com/meshnode/meshnode/internal/core/task"
 	"github.com/meshnode/meshnode/internal/core/task/crash"
@@ -78,7 +79,11 @@ func (n *Node) watchCrashes() *crash.Watch {
 	dir, log := n.Config.Path(crashDir), n.Config.Logger
 	evidence, err := crash.Collect(dir, n.Mesh.ID())
 	if evidence != nil {
-		log.Warn("this node has crashed", "tasks", len(evidence.Runs), "report", filepath.Join(dir, crash.ReportFile))
+		if evidence.Crash == protocol.CrashUnexplained {
+			log.Warn("this node's last process has ended while it ran functions", "tasks", len(evidence.Runs))
+		} else {
+			log.Warn("this node has crashed", "tasks", len(evidence.Runs), "report", filepath.Join(dir, crash.ReportFile))
+		}
 		err = executor.RecordCrash(evidence, dir, n.Cluster, n.Ledgers)
 	}
 	if err != nil {
@@ -166,6 +171,9 @@ func (n *Node) openPools() error {
 	n.Maps = &mapfunc.Mesh{
 		Resolve: n.Cluster.ResolveFunc, Open: n.Calls.OpenMap, RemoteSlots: n.Calls.RemoteSlots, CheckAncestors: n.Calls.CheckAncestors,
 		Submit: n.Submit.Submit, Jobs: n.Jobs, Group: n.Group, Scratch: c.Path(ScratchDir), Logger: c.Logger,
+	}
+	n.Durable = &durable.Service{
+		Cluster: n.Cluster, Content: n.Content, Entries: n.Entries, Submitter: n.Submit, Jobs: n.Jobs, Maps: n.Maps, Group: n.Group,
 	}
 	n.Activity = activity.New(activity.Config{
 		Cluster: n.Cluster, Pools: n.Calls.Pools, FailedPools: n.Calls.FailedPools, Recorder: n.Usage, BusySlots: n.Engine.BusySlots,

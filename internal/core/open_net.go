@@ -47,7 +47,7 @@ func (n *Node) openNetwork() (err error) {
 	})
 	n.Cluster = cluster.New(cluster.Config{
 		Membership: m, Wire: n.Wire, Clock: &n.Clock, Refused: &n.Refused, Group: n.Group, Logger: c.Logger,
-		Name: c.Name, Capabilities: c.capabilities(), Funcs: c.funcIDs(), Rate: n.Exchange.Rate, Disk: c.disk(),
+		Name: c.Name, Capabilities: c.capabilities(), Funcs: c.funcIDs(), Rate: n.Exchange.Rate, Disk: c.disk(), Majority: c.Majority,
 	})
 	n.Cluster.LoadKnown(c.Path(MeshDir))
 	n.Pipes = pipes.New(n.Cluster, n.Group)

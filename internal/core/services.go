@@ -37,6 +37,7 @@ import (
 	"github.com/meshnode/meshnode/internal/core/net/rpc"
 	"github.com/meshnode/meshnode/internal/core/pool/activity"
 	"github.com/meshnode/meshnode/internal/core/pool/callhost"
+	"github.com/meshnode/meshnode/internal/core/pool/durable"
 	"github.com/meshnode/meshnode/internal/core/pool/mapfunc"
 	"github.com/meshnode/meshnode/internal/core/pool/shared"
 	"github.com/meshnode/meshnode/internal/core/task"
@@ -113,6 +114,7 @@ type services struct {
 
 	Calls    *callhost.Host
 	Maps     *mapfunc.Mesh
+	Durable  *durable.Service
 	Shared   shared.Cache
 	Activity *activity.Service
 

@@ -6,6 +6,7 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/proc"
+	"github.com/meshnode/meshnode/internal/core/job/backlog"
 )
 
 // Status returns the current status of the node.
@@ -72,4 +73,24 @@ func nonNil[T any](list []T) []T { return append([]T{}, list...) }
 func (n *Node) Short(ctx context.Context) (_ api.Short, complete bool) {
 	s, complete := n.Repair.Shortage(ctx)
 	return api.Short{Roots: s.Roots, Copies: s.Copies, Results: s.Results, Segments: s.Segments, Keeping: len(n.Cluster.Storing())}, complete
+}
+
+// FuncStats describes the calls of one Go function on one node.
+type FuncStats struct {
+	backlog.Waiting
+	Runs, Failures int64
+}
+
+// FuncStats returns the statistics of the functions that the node has, or for which it leads jobs.
+func (n *Node) FuncStats(ctx context.Context) map[string]FuncStats {
+	all := map[string]FuncStats{}
+	for id, waiting := range n.Engine.WaitingCalls(ctx) {
+		all[id] = FuncStats{Waiting: *waiting}
+	}
+	for _, id := range n.Config.funcIDs() {
+		stats := all[id]
+		stats.Runs, stats.Failures = n.Runner.Tally(id).Read()
+		all[id] = stats
+	}
+	return all
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"strings"
+	"time"
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/cause"
@@ -35,12 +36,6 @@ func Define[In, Out any](name string, f func(context.Context, In) (Out, error)) 
 
 // Name returns the function's name with its version.
 func (f *Func[In, Out]) Name() string { return f.name }
-
-// baseName returns a function's name without its version.
-func baseName(name string) string {
-	base, _, _ := strings.Cut(name, "@")
-	return base
-}
 
 // Definition is a *Func of any types.
 type Definition interface {
@@ -75,7 +70,7 @@ func (f *Func[In, Out]) Map(ctx context.Context, n Host, items []In, options ...
 		return nil, err
 	}
 	return mapfunc.Map[In, Out](ctx, core.Of(n).Maps, f.name, items, mapfunc.Options{
-		MapOptions: api.MapOptions{Limit: s.timeout, Partial: s.partial}, Format: value.Exact, Tries: s.tries, Require: s.require,
+		MapOptions: api.MapOptions{Limit: s.Timeout, Partial: s.partial}, Format: value.Exact, Tries: s.Tries, Require: s.Require,
 	})
 }
 
@@ -83,7 +78,7 @@ func (f *Func[In, Out]) Map(ctx context.Context, n Host, items []In, options ...
 type (
 	// Error is the last failure of a call or of an item: its text, its node and its log. See [api.ItemError].
 	Error = api.ItemError
-	// Errors lists the failed items of a map with the option Partial. See [api.ItemErrors].
+	// Errors lists the failed items of SubmitAll, or of a map with the option Partial. See [api.ItemErrors].
 	Errors = api.ItemErrors
 )
 
@@ -96,4 +91,14 @@ func Permanent(err error) error {
 		return nil
 	}
 	return cause.Mark(err, task.ErrPermanent)
+}
+
+// RetryAfter marks an error of a function, after which the next attempt of its job waits for the given time instead of its
+// Backoff. For example, a function may return the delay that a server has asked for. The failure still counts as an
+// attempt. RetryAfter returns nil for nil, and has no effect in Map.
+func RetryAfter(delay time.Duration, err error) error {
+	if err == nil {
+		return nil
+	}
+	return &task.DelayedError{Delay: max(delay, time.Nanosecond), Err: err}
 }

@@ -2,6 +2,7 @@ package call
 
 import (
 	"context"
+	"fmt"
 	"log/slog"
 
 	"github.com/meshnode/meshnode/internal/core"
@@ -12,6 +13,17 @@ import (
 // Node returns the node that runs the function which received ctx, or nil. It is the value that the program got from
 // node.Start or lite.Start.
 func Node(ctx context.Context) Host { return core.HostOf(ctx) }
+
+// ID returns the ID of the running job. All attempts and runs of a call have the same, so it suits as an idempotency key for
+// another service. For an item of SubmitAll, a slash and the item's index follow. In Map and outside a function, ID
+// returns "".
+func ID(ctx context.Context) string {
+	run := scope.Of(ctx)
+	if run.Item != nil {
+		return fmt.Sprintf("%s/%d", run.Job, *run.Item)
+	}
+	return run.Job.String()
+}
 
 // Attempt returns the number of the running attempt, from 1. Outside a function it returns 0.
 func Attempt(ctx context.Context) int { return scope.Of(ctx).Attempt }

@@ -3,6 +3,7 @@
 package call_test
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -19,6 +20,9 @@ import (
 	"time"
 	"unicode/utf8"
 
+	opaquepb "google.golang.org/protobuf/cmd/protoc-gen-go/testdata/nameclash/test_name_clash_opaque3"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/wrapperspb"
 	"pgregory.net/rapid"
 
 	_ "github.com/meshnode/meshnode/internal/testkit/needs/needstest"
@@ -52,7 +56,27 @@ type (
 		Next  *list
 	}
 	point struct{ X, Y int8 }
+	// cache has unexported data behind a pointer, in a slice and in a map.
+	cache struct {
+		Name  string
+		last  *int8
+		lines []string
+		index map[string]int8
+	}
+	// lookalike has the marker method of a protocol buffer, and data in an unexported field.
+	lookalike struct{ hidden int8 }
+	// envelope embeds a protocol buffer, and so has its methods.
+	envelope struct {
+		*wrapperspb.Int32Value
+		route int8
+	}
+	hook struct {
+		Body json.RawMessage
+		Meta map[string]any
+	}
 )
+
+func (*lookalike) ProtoMessage() {}
 
 // kind is a type of the property test.
 type kind struct {
@@ -217,7 +241,10 @@ func kinds() []kind {
 		return fmt.Sprint(v)
 	}
 
-	return []kind{
+	return append(kindsWithUnexportedData(), []kind{
+		kindOf(rapid.Map(texts, func(s string) hook {
+			return hook{[]byte(`{"a": 1}`), map[string]any{"user": map[string]any{"name": s}}}
+		}), always, func(h hook) string { return fmt.Sprintf("%s %v", bytes.ReplaceAll(h.Body, []byte(" "), nil), h.Meta) }),
 		safe(texts), safe(floats), safe(rapid.Uint64()), safe(rapid.Make[[]byte]()), safe(rapid.Make[[2]float32]()),
 		safe(rapid.MapOf(texts, rapid.Int64())), safe(rapid.Make[map[point]bool]()),
 		safe(rapid.Map(rapid.Int64(), func(c int64) money { return money{c} })),
@@ -233,8 +260,42 @@ func kinds() []kind {
 			func(p priced) bool { return utf8.ValidString(p.Note) }, printed),
 		kindOf(rapid.SampledFrom([]any{nil, 1.5, "text", true, 7, int64(1<<60 + 1), 1700000000123457000, uint64(1<<63 + 1), make(chan int)}),
 			func(v any) bool { return v == nil || slices.Contains([]any{1.5, "text", true}, v) }, showNumber),
+	}...)
+}
+
+func kindsWithUnexportedData() []kind {
+	small := rapid.Int8Range(0, 1)
+	caches := rapid.SampledFrom([]cache{{Name: "n"}, {last: new(int8(1))}, {lines: []string{"a"}}, {index: map[string]int8{"a": 1}}})
+	showCache := func(c cache) string { return fmt.Sprint(c.Name, c.last != nil, c.lines, c.index) }
+
+	// Marshaling fills a message's cache, which is no data. Unknown fields are data.
+	open := rapid.Map(rapid.Int32Range(0, 3), func(n int32) *wrapperspb.Int32Value {
+		m := wrapperspb.Int32(n)
+		if n == 3 {
+			m.ProtoReflect().SetUnknown([]byte{0x10, 1})
+		}
+		_, _ = proto.Marshal(m)
+		return m
+	})
+	opaque := rapid.Map(small, func(n int8) *opaquepb.M0 {
+		m := &opaquepb.M0{}
+		if n > 0 {
+			m.SetI1(1999)
+		}
+		return m
+	})
+
+	return []kind{
+		kindOf(caches, func(c cache) bool { return c.Name != "" }, showCache),
+		kindOf(rapid.Map(small, func(n int8) *lookalike { return &lookalike{n} }), func(l *lookalike) bool { return l.hidden == 0 }, printed),
+		kindOf(open, func(m *wrapperspb.Int32Value) bool { return m.GetValue() < 3 }, wire),
+		kindOf(opaque, func(m *opaquepb.M0) bool { return m.GetI1() == 0 }, wire),
+		kindOf(rapid.Map(small, func(n int8) envelope { return envelope{wrapperspb.Int32(7), n} }),
+			func(e envelope) bool { return e.route == 0 }, func(e envelope) string { return fmt.Sprint(e.GetValue(), e.route) }),
 	}
 }
+
+func wire[M proto.Message](m M) string { return fmt.Sprint(proto.Marshal(m)) }
 
 // TestValuesArriveEqualOrFail sends values of many types through every path. Each arrives equal, or only its own item
 // fails, with an error that names the type.

@@ -5,19 +5,15 @@ import (
 	"time"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/core/pool/durable"
 	"github.com/meshnode/meshnode/internal/core/pool/mapfunc"
 	"github.com/meshnode/meshnode/protocol"
 )
 
-const (
-	// runFor is how long a job may wait and run after its start time, and keepFor how long it is kept after that.
-	runFor  = 7 * 24 * time.Hour
-	keepFor = 7 * 24 * time.Hour
-	// maxKey bounds the bytes of a key.
-	maxKey = 4 << 10
-)
+// maxKey bounds the bytes of a key.
+const maxKey = 4 << 10
 
-// Option modifies Func.Submit, Func.Map or Put. One that does not apply there is refused with api.ErrInput.
+// Option modifies Func.Submit, Func.SubmitAll, Func.Map or Put. One that does not apply there is refused with api.ErrInput.
 type Option struct {
 	name    string
 	uses    use
@@ -38,17 +34,14 @@ var useNames = map[use]string{forSubmit: "Submit", forMap: "Map", forPut: "Put"}
 
 // settings are what options have chosen.
 type settings struct {
-	tries, priority      int
-	queue                protocol.Queue // empty if the priority is inherited
-	key                  string
-	after, timeout, keep time.Duration
-	require              protocol.Require
-	partial              bool
+	durable.Options
+	keep    time.Duration
+	partial bool
 }
 
 // settingsOf checks the common arguments of an operation, and applies its options.
 func settingsOf(n Host, operation use, options []Option) (settings, error) {
-	s := settings{tries: mapfunc.DefaultTries}
+	s := settings{Options: durable.Options{Tries: mapfunc.DefaultTries}}
 	if n == nil {
 		return s, errNoHost
 	}
@@ -77,43 +70,54 @@ func (o Option) must(isValid bool, format string, args ...any) Option {
 }
 
 // Tries sets how often a call is made while its function fails. The default is 3. The delay between attempts doubles
-// from 100 ms to 30 s, and each prefers another node. A run that is lost with its node is no attempt.
+// from 100 ms to 30 s unless Backoff says otherwise, and each prefers another node. A run that is lost with its node is no
+// attempt.
 func Tries(n int) Option {
-	o := Option{name: "Tries", uses: forSubmit | forMap, apply: func(s *settings) { s.tries = n }}
+	o := Option{name: "Tries", uses: forSubmit | forMap, apply: func(s *settings) { s.Tries = n }}
 	return o.must(1 <= n && n <= protocol.MaxRetries, "be from 1 to %d, not %d", protocol.MaxRetries, n)
+}
+
+// Backoff sets the delay between the attempts of a job, which doubles from first up to limit. For example, with
+// Backoff(time.Minute, 6*time.Hour) and Tries(20), a call outlasts an outage of nearly three days. A call that waits is a
+// record on disk. No attempt is made that would start after the job's seven days.
+func Backoff(first, limit time.Duration) Option {
+	o := Option{name: "Backoff", uses: forSubmit, apply: func(s *settings) { s.Backoff = protocol.Backoff{First: first, Max: limit} }}
+	isValid := 0 < first && first <= limit && limit <= durable.RunFor
+	return o.must(isValid, "be a positive delay and a limit from that to %v, not %v and %v", durable.RunFor, first, limit)
 }
 
 // Priority puts a job ahead of all waiting jobs with a lower one, however long those have waited. It is from -100 to
 // 100. The default is 0, or inside a function the priority of that function's job.
 func Priority(p int) Option {
-	o := Option{name: "Priority", uses: forSubmit, apply: func(s *settings) { s.queue, s.priority = protocol.ByPriority, p }}
+	o := Option{name: "Priority", uses: forSubmit, apply: func(s *settings) { s.Queue, s.Priority = protocol.ByPriority, p }}
 	return o.must(-protocol.MaxPriority <= p && p <= protocol.MaxPriority, "be from -%[1]d to %[1]d, not %[2]d", protocol.MaxPriority, p)
 }
 
 // Key makes all calls with the same key one job, for as long as that job is kept and however it ends. The first call's
 // item and options count. A key belongs to the node's region, and to the function's name without its version. During a
-// network partition, each side may make a job of its own.
+// network partition or a stall, each side may make a job of its own, unless the nodes have Config.Majority.
 func Key(key string) Option {
-	o := Option{name: "Key", uses: forSubmit, apply: func(s *settings) { s.key = key }}
+	o := Option{name: "Key", uses: forSubmit, apply: func(s *settings) { s.Key = key }}
 	return o.must(key != "" && len(key) <= maxKey, "have 1 to %d bytes, not %d", maxKey, len(key))
 }
 
 // After delays the start of a job. A delay that is not positive has no effect.
 func After(delay time.Duration) Option {
-	o := Option{name: "After", uses: forSubmit, apply: func(s *settings) { s.after = max(0, delay) }}
-	return o.must(delay <= protocol.MaxLife-runFor-keepFor, "be at most %d days", (protocol.MaxLife-runFor-keepFor)/(24*time.Hour))
+	o := Option{name: "After", uses: forSubmit, apply: func(s *settings) { s.After = max(0, delay) }}
+	const longest = protocol.MaxLife - durable.RunFor - durable.KeepFor
+	return o.must(delay <= longest, "be at most %d days", longest/(24*time.Hour))
 }
 
 // Timeout limits one attempt, including its waits for subtasks. After it, the function's context is canceled and the
-// attempt fails. The default is an hour for Submit, and no limit for Map.
+// attempt fails. The default is an hour for a job, and no limit for Map.
 func Timeout(d time.Duration) Option {
-	o := Option{name: "Timeout", uses: forSubmit | forMap, apply: func(s *settings) { s.timeout = d }}
-	return o.must(d > 0 && d <= runFor, "be positive and at most %v, not %v", runFor, d)
+	o := Option{name: "Timeout", uses: forSubmit | forMap, apply: func(s *settings) { s.Timeout = d }}
+	return o.must(d > 0 && d <= durable.RunFor, "be positive and at most %v, not %v", durable.RunFor, d)
 }
 
 // Require names what a call needs from its node, such as labels, memory or a GPU.
 func Require(r protocol.Require) Option {
-	return Option{name: "Require", uses: forSubmit | forMap, apply: func(s *settings) { s.require = r }}
+	return Option{name: "Require", uses: forSubmit | forMap, apply: func(s *settings) { s.Require = r }}
 }
 
 // Partial makes a map go on after an item has failed. It then returns Errors along with the other values.

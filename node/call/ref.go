@@ -8,6 +8,7 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/core"
+	"github.com/meshnode/meshnode/internal/core/pool/durable"
 	"github.com/meshnode/meshnode/internal/core/pool/shared"
 	"github.com/meshnode/meshnode/internal/core/pool/value"
 	"github.com/meshnode/meshnode/protocol"
@@ -33,7 +34,7 @@ func Put[T any](ctx context.Context, n Host, v T, options ...Option) (Ref[T], er
 		return Ref[T]{}, fmt.Errorf("%w: %w", api.ErrInput, err)
 	}
 
-	root, err := core.Of(n).Content.Write(ctx, bytes.NewReader(encoded), cmp.Or(s.keep, runFor+keepFor))
+	root, err := core.Of(n).Content.Write(ctx, bytes.NewReader(encoded), cmp.Or(s.keep, durable.RunFor+durable.KeepFor))
 	if err != nil {
 		return Ref[T]{}, fmt.Errorf("storing a value of %d bytes: %w", len(encoded), err)
 	}

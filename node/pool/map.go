@@ -3,15 +3,20 @@ package pool
 import (
 	"cmp"
 	"context"
+	"errors"
 	"iter"
 	"sync"
 
+	"github.com/meshnode/meshnode/internal/core/pool/mapfunc"
 	"github.com/meshnode/meshnode/internal/core/task/scope"
-	"github.com/meshnode/meshnode/node"
 )
 
 // callsPerWorker is the number of calls per worker that IMap keeps in flight.
 const callsPerWorker = 4
+
+// errStopped ends the remaining items of a map that has failed. Unlike a cancellation, it spares the jobs that they have
+// submitted.
+var errStopped = errors.New("another item has failed")
 
 // MapAsync is like Map but returns immediately. Ending ctx cancels the calls. The caller must not
 // modify items until the result is done.
@@ -22,22 +27,22 @@ func (p *Pool[In, Out]) MapAsync(ctx context.Context, items []In) *Result[[]Out]
 		r.end(ctx.Err())
 		return r
 	}
-	ctx, cancel := context.WithCancel(ctx)
-	var left sync.WaitGroup
+	ctx, cancel := context.WithCancelCause(ctx)
+	var left sync.WaitGroup // counts items
 	size := cmp.Or(p.o.Chunk, p.sender.Chunk(len(items)))
 	go func() {
-		defer cancel()
+		defer cancel(nil)
 		for first := 0; first < len(items) && ctx.Err() == nil; first += size {
 			part := items[first:min(first+size, len(items))]
-			left.Add(1)
-			p.send(ctx, first, part, func(values []Out, err error) {
-				defer left.Done()
-				if err != nil {
+			left.Add(len(part))
+			p.send(ctx, part, func(o mapfunc.Outcome[Out]) {
+				defer left.Add(-o.N)
+				if err := firstError(first, o); err != nil {
 					r.end(err)
-					cancel() // cancels the remaining items
+					cancel(errStopped)
 					return
 				}
-				copy(r.value[first:], values)
+				copy(r.value[first+o.First:], o.Values)
 			})
 		}
 		err := ctx.Err()
@@ -111,16 +116,17 @@ func (p *Pool[In, Out]) feed(ctx context.Context, items iter.Seq[In], ordered bo
 		}
 		from := first
 		first += len(some)
-		p.sendAll(ctx, from, some, func(values []Out, failed []*node.ItemError, err error) {
-			got := part[Out]{values: values, err: err}
-			for _, f := range failed {
+		p.send(ctx, some, mapfunc.Gather(len(some), func(o mapfunc.Outcome[Out]) {
+			got := part[Out]{values: o.Values, err: o.Err}
+			for _, f := range o.Failed {
 				if got.failed == nil {
 					got.failed = map[int]error{}
 				}
-				got.failed[f.Index-from] = f
+				got.failed[f.Index] = f
+				f.Index += from
 			}
 			to <- got
-		})
+		}))
 		return true
 	}
 	go func() {

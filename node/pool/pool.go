@@ -22,7 +22,7 @@ type Options struct {
 	// succeed. Only nodes that run the same program have it. The default is 1.
 	Nodes int
 	// Chunk is the number of items per call. By default, Map derives it from the number of items
-	// and uses 1 for a few, and IMap uses 1.
+	// and from the time that they take, and IMap uses 1.
 	Chunk int
 	// Limit is the timeout for one item. When it expires, the function's context ends and the item
 	// fails.
@@ -75,7 +75,7 @@ func New[In, Out any](n *node.Node, name string, o Options) (*Pool[In, Out], err
 			node.ErrNoCapableNode, len(nodes), o.Nodes, name, nodes)
 	}
 	return &Pool[In, Out]{
-		name: name, o: o, c: c, sender: &mapfunc.Sender[In, Out]{Client: c, Format: value.OfPool, Limit: o.Limit},
+		name: name, o: o, c: c, sender: &mapfunc.Sender[In, Out]{Client: c, Format: value.OfPool, Limit: o.Limit, Whole: o.Chunk > 0},
 		core: core.Of(n), reserve: &spec.Reserve,
 	}, nil
 }
@@ -91,9 +91,10 @@ func (p *Pool[In, Out]) Apply(ctx context.Context, item In) (Out, error) {
 // ApplyAsync is like Apply but returns immediately. Ending ctx cancels the call.
 func (p *Pool[In, Out]) ApplyAsync(ctx context.Context, item In) *Result[Out] {
 	r := newResult[Out]()
-	p.send(ctx, 0, []In{item}, func(values []Out, err error) {
+	p.send(ctx, []In{item}, func(o mapfunc.Outcome[Out]) {
+		err := firstError(0, o)
 		if err == nil {
-			r.value = values[0]
+			r.value = o.Values[0]
 		}
 		r.end(err)
 	})
@@ -126,20 +127,19 @@ func (p *Pool[In, Out]) Join() {
 // Close closes the pool and cancels its calls. It may be called twice.
 func (p *Pool[In, Out]) Close() { p.c.Close() }
 
-// send submits items together, and passes done either all values or the first error. The
-// argument first is the index of the first item.
-func (p *Pool[In, Out]) send(ctx context.Context, first int, items []In, done func([]Out, error)) {
-	p.sendAll(ctx, first, items, func(values []Out, failed []*node.ItemError, err error) {
-		if err == nil && len(failed) > 0 {
-			err = failed[0]
-		}
-		done(values, err)
-	})
+// firstError returns nil if an outcome has all its values. Its items were sent from the given index on.
+func firstError[Out any](from int, o mapfunc.Outcome[Out]) error {
+	if o.Err == nil && len(o.Failed) > 0 {
+		o.Failed[0].Index += from + o.First
+		return o.Failed[0]
+	}
+	return o.Err
 }
 
-func (p *Pool[In, Out]) sendAll(ctx context.Context, first int, items []In, done func([]Out, []*node.ItemError, error)) {
+// send is mapfunc.Sender.Send, with the errors that a pool's user sees.
+func (p *Pool[In, Out]) send(ctx context.Context, items []In, done func(mapfunc.Outcome[Out])) {
 	if err := p.core.Calls.CheckAncestors(ctx, p.name, *p.reserve); err != nil {
-		done(nil, nil, err)
+		done(mapfunc.Outcome[Out]{N: len(items), Err: err})
 		return
 	}
 	p.sender.Send(ctx, items, mapfunc.Attempt{}, func(o mapfunc.Outcome[Out]) {
@@ -155,9 +155,6 @@ func (p *Pool[In, Out]) sendAll(ctx context.Context, first int, items []In, done
 		case len(o.Failed) > 0:
 			p.c.NoteFailure(o.Failed[0].Text)
 		}
-		for _, f := range o.Failed {
-			f.Index += first
-		}
-		done(o.Values, o.Failed, o.Err)
+		done(o)
 	})
 }

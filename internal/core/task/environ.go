@@ -9,6 +9,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/libp2p/go-libp2p/core/peer"
+
 	"github.com/meshnode/meshnode/internal/core/task/secret"
 	"github.com/meshnode/meshnode/internal/core/task/shellcmd"
 	"github.com/meshnode/meshnode/internal/core/task/shuffle"
@@ -109,6 +111,14 @@ func withInvocation(ctx context.Context, v *Invocation) context.Context {
 func Of(ctx context.Context) *Invocation {
 	v, _ := ctx.Value(invocationKey{}).(*Invocation)
 	return v
+}
+
+// NodeOf returns the node that runs the task whose function received ctx, or "".
+func NodeOf(ctx context.Context) peer.ID {
+	if v := Of(ctx); v != nil && v.t != nil {
+		return v.t.r.cfg.Node
+	}
+	return ""
 }
 
 // Getenv returns an environment variable of the task whose function received ctx. It returns "" if

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
@@ -29,6 +30,9 @@ type Failed struct {
 	Last          bool    // see protocol.Failure
 	Permanent     bool    // see protocol.Failure
 	Rank          peer.ID // see protocol.Failure
+	Why           string  // see protocol.Failure
+	// Delay, if not 0, is the time until protocol.Failure.NotBefore.
+	Delay time.Duration
 
 	cause error
 }

@@ -24,6 +24,9 @@ func launchFunc(ctx context.Context, l *Launch) ([]byte, error) {
 	if !ok {
 		return nil, &program.Error{Kind: protocol.FailLoad, Text: fmt.Sprintf("the function %q is not registered on this node", p.Func)}
 	}
+	if t.w.GivenUp != "" {
+		return nil, t.giveUpItem(l.Out)
+	}
 	ctx = withInvocation(ctx, &Invocation{
 		Args: p.Args, Index: t.w.Task.Index, Tasks: t.stage.Tasks, Streams: l.Streams, t: t, generates: t.generates(p),
 	})
@@ -33,16 +36,16 @@ func launchFunc(ctx context.Context, l *Launch) ([]byte, error) {
 	return runFunc(ctx, &t.r.abandoned, p.Func, f, t.w.Manifest.Limits, t.stderrWriter(), l.Streams[0], l.Out)
 }
 
-// errPanicked stands for the error of a function that has not returned.
-var errPanicked = errors.New("the function has panicked")
-
 // scoped returns a function that calls f with the task's scope in its context.
 func (t *running) scoped(name string, lender *scope.Lender, f Func) Func {
 	m := t.w.Manifest
-	s := scope.Scope{Name: name, Job: t.w.Job, Attempt: t.attempt, Lender: lender, Abandoned: &t.r.abandoned}
+	s := scope.Scope{Name: name, Job: t.w.Job, Attempt: t.attempt, Lender: lender, Tally: t.r.Tally(name), Abandoned: &t.r.abandoned}
 	s.Held = scope.Hold(nil, t.r.cfg.Node, m.Require) // the submitter of a job need not be waiting for it
 	if m.Policy.Queue == protocol.ByPriority {
 		s.Priority = m.Policy.Priority
+	}
+	if m.CallsEachItem() {
+		s.Item = new(t.w.Task.Index)
 	}
 	if t.w.Observer != nil {
 		s.Report = t.w.Observer.Report
@@ -55,10 +58,8 @@ func (t *running) scoped(name string, lender *scope.Lender, f Func) Func {
 			return log.Write(p)
 		})
 		ctx, end := scope.With(ctx, s, m.Origin)
-		err := errPanicked
-		defer func() { end(err) }()
-		err = f(ctx, in, out, log)
-		return err
+		defer end()
+		return f(ctx, in, out, log)
 	}
 }
 

@@ -24,7 +24,7 @@ func (t *running) itemWriter() io.Writer {
 	}}
 }
 
-// isFailedItem reports whether head begins the JSON record of a failed item of a durable Python job. The
+// isFailedItem reports whether head begins the JSON record of a failed item of a durable job. The
 // first field of an item's record is its index, and the second is its result or its error; see
 // docs/reference/python-jobs.md.
 func isFailedItem(head []byte) bool {
@@ -46,4 +46,15 @@ func BlameItem(ctx context.Context, index int, text string) {
 	if v := Of(ctx); v != nil && v.t != nil && ctx.Err() == nil {
 		v.t.blamed.Store(&protocol.FailedItem{Index: index, Text: oneLine(v.t.redact(text))})
 	}
+}
+
+// giveUpItem writes the record of an item whose function keeps crashing its nodes; see protocol.Manifest.CallsEachItem.
+func (t *running) giveUpItem(out io.Writer) error {
+	t.advice.Store(&advice{isPermanent: true})
+	record := struct {
+		Item  int    `json:"item"`
+		Error string `json:"error"`
+		Node  string `json:"node"`
+	}{t.w.Task.Index, t.w.GivenUp, t.r.cfg.Node.String()}
+	return json.NewEncoder(out).Encode(record)
 }

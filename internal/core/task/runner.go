@@ -19,6 +19,7 @@ import (
 	"github.com/meshnode/meshnode/internal/core/task/image"
 	"github.com/meshnode/meshnode/internal/core/task/ops"
 	"github.com/meshnode/meshnode/internal/core/task/program"
+	"github.com/meshnode/meshnode/internal/core/task/scope"
 	"github.com/meshnode/meshnode/internal/core/task/secret"
 	"github.com/meshnode/meshnode/internal/core/task/shuffle"
 	"github.com/meshnode/meshnode/protocol"
@@ -70,7 +71,7 @@ type Work struct {
 	// Failed and MayMove are as in protocol.Turn.
 	Failed  int
 	MayMove bool
-	// GivenUp, if set, is why the task fails without running.
+	// GivenUp, if set, is why the task fails without running its program.
 	GivenUp string
 	// LiveLog, if not nil, receives the programs' standard error as it is written. Its Write method
 	// must not fail.
@@ -90,6 +91,8 @@ type Work struct {
 	Yield func(protocol.Key)
 	// Lend, if not nil, is called when the task's function begins and ends to wait for subtasks.
 	Lend func(k protocol.Key, waits bool)
+	// BackOff, if not nil, is called when the task begins and ends a long wait for its next attempt.
+	BackOff func(k protocol.Key, waits bool)
 	// Handover, if not nil, lets the script outlast a restart of the node.
 	Handover *handover.Run
 }
@@ -128,19 +131,28 @@ type Runner struct {
 	scratch   string
 	splits    *storage.Splits
 	abandoned gofunc.Caller
+	tallies   map[string]*scope.Tally // by function; the map does not change
 }
 
 // NewRunner returns a Runner of Go functions and built-in operations. It starts no goroutine and does not access
 // the disk.
 func NewRunner(cfg Config) *Runner {
 	cfg.SortMemory = cmp.Or(cfg.SortMemory, shuffle.DefaultMemory)
+	tallies := map[string]*scope.Tally{}
+	for name := range cfg.Funcs {
+		tallies[name] = &scope.Tally{}
+	}
 	return &Runner{
 		Launchers: map[protocol.ProgramKind]Launcher{protocol.Func: launchFunc, protocol.Builtin: launchOperation},
 		cfg:       cfg,
 		scratch:   filepath.Join(cfg.Dir, "scratch"),
 		splits:    storage.NewSplits(),
+		tallies:   tallies,
 	}
 }
+
+// Tally returns the counts of a registered function, or nil.
+func (r *Runner) Tally(name string) *scope.Tally { return r.tallies[name] }
 
 // Scratch returns the directory for the temporary files of tasks.
 func (r *Runner) Scratch() string { return r.scratch }
@@ -277,6 +289,7 @@ type running struct {
 	status      atomic.Int64                        // see Output.FailedStatus
 	failedItems atomic.Int64                        // see protocol.Outcome
 	blamed      atomic.Pointer[protocol.FailedItem] // see BlameItem
+	advice      atomic.Pointer[advice]              // see Advise
 }
 
 // runAndWait runs the task, then cancels its read-ahead and waits for it.

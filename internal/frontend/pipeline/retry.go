@@ -33,6 +33,7 @@ type RetryPlan struct {
 	Job      protocol.CID
 	Spec     api.RetrySpec
 	IsScript bool // its tasks can have checkpoints
+	IsCall   bool // it is a durable call from Go
 }
 
 // PlanRetry resolves the options of a retry, and lists the files that it replaces. It fetches those that are URLs.
@@ -47,9 +48,8 @@ func (p *Steps) PlanRetry(ctx context.Context, job protocol.CID, o RetryOptions)
 	if err != nil {
 		return RetryPlan{}, err
 	}
-	const hint = "for a durable Python job, call retry() on the job that meshnode.attach returns, and for a call from Go, Job.Retry; " +
-		"submit any other job again"
-	if err := CheckCommands(st, hint); err != nil {
+	const hint = "for a durable Python job, call retry() on the job that meshnode.attach returns; submit any other job again"
+	if err := CheckCommands(st, hint); err != nil && st.Call == nil {
 		return RetryPlan{}, err
 	}
 
@@ -69,7 +69,7 @@ func (p *Steps) PlanRetry(ctx context.Context, job protocol.CID, o RetryOptions)
 		}
 		spec.After = append(spec.After, awaited)
 	}
-	return RetryPlan{Job: job, Spec: spec, IsScript: st.Kind().Traits().FiniteScripts()}, nil
+	return RetryPlan{Job: job, Spec: spec, IsScript: st.Kind().Traits().FiniteScripts(), IsCall: st.Call != nil}, nil
 }
 
 // SubmitRetry uploads the files of a retry, and submits it.
@@ -78,7 +78,7 @@ func (p *Steps) SubmitRetry(ctx context.Context, plan RetryPlan) (api.Retried, e
 	if errors.Is(err, api.ErrNotFinished) {
 		err = cause.WithHint(err, fmt.Sprintf("wait for it with: meshnode job wait %[1]s, or end it with: meshnode job cancel %[1]s", plan.Job))
 	}
-	if err == nil {
+	if err == nil && !plan.IsCall {
 		noteRetry(retried.Job, plan)
 	}
 	return retried, err

@@ -53,3 +53,8 @@ func FaultOf(run *protocol.Failure) Fault {
 	}
 	return Node
 }
+
+// Attempts counts the failures of a task's program among its failed runs.
+func Attempts(runs []*protocol.Fact) int {
+	return count(runs, func(f *protocol.Fact) bool { return FaultOf(f.Run) == Program })
+}

@@ -28,6 +28,10 @@ const (
 // the task fails again on the same node.
 var patienceBackoff = backoff.Policy{First: 5 * time.Second, Max: maxPatience}
 
+// exitBackoff spaces the runs of a task after its second protocol.CrashUnexplained. The task is never given up, because
+// it may be innocent. If it does end its process, then it does so less than a hundred times in a week.
+var exitBackoff = backoff.Policy{First: time.Second, Max: 2 * time.Hour}
+
 // Case is what is known about one task.
 type Case struct {
 	Manifest *protocol.Manifest
@@ -80,11 +84,14 @@ func Judge(c Case) Ruling {
 			r.Tried[Where(c.Manifest, f)] = true
 		}
 	}
-	r.Alone = len(by[Crash]) > 0
+	r.Alone = IsSuspect(by[Crash])
 
 	c.countAttempts(&r, by[Program])
 	c.setPatience(&r, slices.Concat(by[Program], by[Node]))
-	r.Fatal = cmp.Or(FatalCrash(by[Crash]), c.fatalError(r.Spent, by[Program]), c.fatalHost(by[Node]))
+	if !c.Manifest.CallsEachItem() { // otherwise its next worker gives it a result that says so
+		r.Fatal = FatalCrash(by[Crash])
+	}
+	r.Fatal = cmp.Or(r.Fatal, c.fatalError(r.Spent, by[Program]), c.fatalHost(by[Node]))
 	if r.Fatal == nil && len(by[Memory]) > maxMemoryRetries {
 		r.Fatal = by[Memory][maxMemoryRetries]
 	}
@@ -213,11 +220,29 @@ func (c Case) fatalHost(failed []*protocol.Fact) *protocol.Fact {
 	return failed[len(failed)-1]
 }
 
+// IsSuspect reports whether a task with the given failed runs may have crashed a node. One unexplained end of a process
+// is no reason, because every kill causes some.
+func IsSuspect(runs []*protocol.Fact) bool {
+	crashes := count(runs, func(f *protocol.Fact) bool { return f.Run.Crash != 0 })
+	return crashes > min(1, count(runs, isUnexplained))
+}
+
+// CrashDelay returns the time from a task's latest crash to its next run, given all its failed runs.
+func CrashDelay(runs []*protocol.Fact) time.Duration {
+	exits := count(runs, isUnexplained)
+	if exits < 2 {
+		return 0
+	}
+	return exitBackoff.Delay(exits - 2)
+}
+
+func isUnexplained(f *protocol.Fact) bool { return f.Run.Crash == protocol.CrashUnexplained }
+
 // FatalCrash returns the crash with which a task is given up, among any of its failed runs, or nil.
 func FatalCrash(runs []*protocol.Fact) *protocol.Fact {
 	alone, all := 0, 0
 	for _, f := range runs {
-		if FaultOf(f.Run) != Crash {
+		if FaultOf(f.Run) != Crash || isUnexplained(f) {
 			continue
 		}
 		all++

@@ -115,7 +115,7 @@ func LargestOffer(nodes []Node, needs protocol.Needs) string {
 // CannotRead reports whether the node's release is known to be too old for a manifest.
 func (n *Node) CannotRead(m *protocol.Manifest) bool {
 	isDiscovered := n.Has.Cores > 0
-	if m.Delayed() && isDiscovered && !protocol.ByLabels(n.Has.Labels).Has(protocol.FeatureCalls) {
+	if f, isNeeded := m.ReadersNeed(); isNeeded && isDiscovered && !protocol.ByLabels(n.Has.Labels).Has(f) {
 		return true
 	}
 	return n.Outdated && m.Coordinated()

@@ -25,12 +25,13 @@ const (
 // callSlots tracks the handlers that hold a slot or wait for one.
 //
 // Invariants:
-//   - A request is in either held or waiting, and together they have at most maxCallSlots.
+//   - A request is in one of held, waiting and barred, and together they have at most maxCallSlots.
 //   - waiting is in order of arrival, except that the requests of a family may swap places.
 //   - No waiting request is granted while a slot is owed to a task.
 type callSlots struct {
 	held    []callSlot
 	waiting []callSlot
+	barred  []callSlot // by a drain
 	// owed means that the next free slot goes to a task, because a handler yielded it for that.
 	owed bool
 }
@@ -57,6 +58,8 @@ type Caller struct {
 	// Family and Depth are those of protocol.Engage.
 	Family uint64
 	Depth  int
+	// InProcess means that its handlers are Go functions, which end with the node.
+	InProcess bool
 }
 
 // family identifies the callers that share slots as one: a session, and all that its calls have opened.
@@ -115,7 +118,7 @@ func (w *Worker) SlotWanted(now time.Time, id uint64) bool {
 		return true
 	}
 	s := w.calls.held[at]
-	if slices.ContainsFunc(w.calls.waiting, func(x callSlot) bool { return x.by.precedes(s.by) }) {
+	if w.barsCall(s) || slices.ContainsFunc(w.calls.waiting, func(x callSlot) bool { return x.by.precedes(s.by) }) {
 		return true
 	}
 	had := now.Sub(s.since)
@@ -135,8 +138,24 @@ func (w *Worker) SlotWanted(now time.Time, id uint64) bool {
 // CallSlots returns the number of slots that call handlers are using.
 func (w *Worker) CallSlots() int { return w.calls.used() }
 
+// RunningFuncs returns the number of Go functions that hold a slot for calls, even a lent one.
+func (w *Worker) RunningFuncs() (n int) {
+	for _, s := range w.calls.held {
+		if s.by.InProcess && !s.fixed {
+			n++
+		}
+	}
+	return n
+}
+
+// barsCall reports whether a drain keeps a handler from beginning another call.
+func (w *Worker) barsCall(s callSlot) bool { return s.by.InProcess && w.drainBars(s.by.Depth) }
+
 // grant gives free slots to waiting handlers.
 func (w *Worker) grant(now time.Time) []effect.Effect {
+	if w.draining || len(w.calls.barred) > 0 {
+		w.calls.bar(w.barsCall)
+	}
 	if len(w.queue) == 0 {
 		w.calls.setOwed(false)
 	}
@@ -148,7 +167,7 @@ func (w *Worker) grant(now time.Time) []effect.Effect {
 	return granted
 }
 
-func (c *callSlots) full() bool { return len(c.waiting)+len(c.held) >= maxCallSlots }
+func (c *callSlots) full() bool { return len(c.waiting)+len(c.held)+len(c.barred) >= maxCallSlots }
 
 // enqueue adds a request, and reports whether there was room for it.
 func (c *callSlots) enqueue(s callSlot) bool {
@@ -172,6 +191,20 @@ func (c *callSlots) remove(id uint64) {
 	is := func(s callSlot) bool { return s.id == id }
 	c.waiting = slices.DeleteFunc(c.waiting, is)
 	c.held = slices.DeleteFunc(c.held, is)
+	c.barred = slices.DeleteFunc(c.barred, is)
+}
+
+// bar divides the requests between waiting and barred.
+func (c *callSlots) bar(isBarred func(callSlot) bool) {
+	all := slices.Concat(c.barred, c.waiting)
+	c.barred, c.waiting = nil, nil
+	for _, s := range all {
+		if isBarred(s) {
+			c.barred = append(c.barred, s)
+		} else {
+			c.waiting = append(c.waiting, s)
+		}
+	}
 }
 
 func (c *callSlots) lend(id uint64, lent bool) {

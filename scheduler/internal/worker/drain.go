@@ -11,9 +11,18 @@ import (
 // stops and returns the running tasks. It always does so with the servers that have yielded their slots,
 // which would never finish, and with preemptible scripts. Finished tasks stay claimed until they are
 // reported to Told.
+//
+// Unless running is true, the worker still takes subtasks while one of its runs waits for some, because no other node may
+// have their function. The calls of Go functions follow the same rule as tasks.
 func (w *Worker) Drain(running bool) []effect.Effect {
 	w.draining = true
-	return w.vacate(func(x *workItem) bool { return running || x.yielded || x.givesWay() })
+	w.stopping = running
+	return w.vacate(func(x *workItem) bool { return running || x.yielded || x.backsOff || x.givesWay() })
+}
+
+// drainBars reports whether a drain keeps out new work of the given depth.
+func (w *Worker) drainBars(depth int) bool {
+	return w.draining && (w.stopping || !w.parents.waitAbove(depth))
 }
 
 // vacate returns the queued tasks, and stops and returns the matching ones that have started. A script
@@ -53,6 +62,9 @@ func (w *Worker) emptyQueue() *returns {
 
 // Undrain makes the worker accept tasks again.
 func (w *Worker) Undrain() { w.draining = false }
+
+// Fill starts the work that can start. The caller must call it after Undrain, for the calls that have waited.
+func (w *Worker) Fill(now time.Time) []effect.Effect { return w.fill(now) }
 
 // Held returns the number of tasks that are running, or finished but not yet reported.
 func (w *Worker) Held() int { return len(w.running) + len(w.ending) }
@@ -119,7 +131,10 @@ func (w *Worker) SetRoom(why string) []effect.Effect {
 }
 
 // accepts reports whether the worker accepts new tasks.
-func (w *Worker) accepts() bool { return !w.draining && !w.rests() && w.full == "" }
+func (w *Worker) accepts() bool { return w.acceptsAt(0) }
+
+// acceptsAt is accepts for tasks of the given depth.
+func (w *Worker) acceptsAt(depth int) bool { return !w.drainBars(depth) && !w.rests() && w.full == "" }
 
 // rests reports whether the worker accepts no calls either.
 func (w *Worker) rests() bool { return w.paused || w.held }

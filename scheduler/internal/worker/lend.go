@@ -17,6 +17,9 @@ import (
 // start, and so do more urgent jobs.
 const maxLentPerSlot = 16
 
+// maxBackingOff bounds the tasks of one job that wait on a node for their next attempts.
+const maxBackingOff = 256
+
 // Lend sets whether a running task waits for subtasks. The task must be the last of its span.
 func (w *Worker) Lend(now time.Time, job protocol.CID, k protocol.Key, waits bool) []effect.Effect {
 	at := slices.IndexFunc(w.running, func(x workItem) bool { return x.is(job, k) })
@@ -28,17 +31,30 @@ func (w *Worker) Lend(now time.Time, job protocol.CID, k protocol.Key, waits boo
 	return w.fill(now)
 }
 
-// Lent returns the number of running tasks that wait for subtasks.
-func (w *Worker) Lent() int { return w.parents.countFrom(0, -protocol.MaxPriority) }
+// BackOff is like Lend for a task that waits for its next attempt. A draining worker returns such a task.
+func (w *Worker) BackOff(now time.Time, job protocol.CID, k protocol.Key, waits bool) []effect.Effect {
+	at := slices.IndexFunc(w.running, func(x workItem) bool { return x.is(job, k) })
+	if at < 0 {
+		return nil
+	}
+	w.running[at].lent = waits
+	w.running[at].backsOff = waits
+	if waits && w.draining {
+		return w.vacate(func(x *workItem) bool { return x.backsOff })
+	}
+	return w.fill(now)
+}
+
+// Lent returns the number of running tasks that wait for subtasks or for their next attempts.
+func (w *Worker) Lent() int { return w.parents.count(func(*workItem) bool { return true }) }
 
 // parents answers questions about the tasks and calls of one worker that wait for subtasks.
 type parents struct{ w *Worker }
 
-// countFrom returns the number of tasks of at least the given depth and priority.
-func (p parents) countFrom(depth, priority int) (n int) {
-	w := p.w
-	for i := range w.running {
-		if x := &w.running[i]; x.lent && x.turn.Depth >= depth && priorityOf(&x.turn) >= priority {
+// count returns the number of matching tasks that have lent their slots.
+func (p parents) count(match func(*workItem) bool) (n int) {
+	for i := range p.w.running {
+		if x := &p.w.running[i]; x.lent && match(x) {
 			n++
 		}
 	}
@@ -47,10 +63,24 @@ func (p parents) countFrom(depth, priority int) (n int) {
 
 // holdBack reports whether a ticket is for functions, and too many like them already wait here.
 func (p parents) holdBack(t *ticket) bool {
-	w := p.w
-	limit := maxLentPerSlot * w.slots
+	limit := maxLentPerSlot * p.w.slots
 	mayLend := t.turn.InProcess && !t.builtin
-	return mayLend && len(w.running) >= limit && p.countFrom(t.turn.Depth, t.priority) >= limit
+	if !mayLend || len(p.w.running) < min(limit, maxBackingOff) {
+		return false
+	}
+
+	isAlike := func(x *workItem) bool {
+		return !x.backsOff && x.turn.Depth >= t.turn.Depth && priorityOf(&x.turn) >= t.priority
+	}
+	isSibling := func(x *workItem) bool { return x.backsOff && x.job == t.of.job }
+	return p.count(isAlike) >= limit || p.count(isSibling) >= maxBackingOff
+}
+
+// waitAbove reports whether a task or a call waits for subtasks, which may have the given depth.
+func (p parents) waitAbove(depth int) bool {
+	isTaskAbove := func(x *workItem) bool { return !x.backsOff && x.turn.Depth < depth }
+	isCallAbove := func(s callSlot) bool { return s.lent && s.by.Depth < depth }
+	return p.count(isTaskAbove) > 0 || slices.ContainsFunc(p.w.calls.held, isCallAbove)
 }
 
 // block reports whether a request needs what the parents hold. It must then keep no room from

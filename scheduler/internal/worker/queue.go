@@ -109,6 +109,7 @@ type workItem struct {
 	yielded      bool       // it runs without slots; see Worker.Yield
 	lent         bool       // it waits for subtasks; see Worker.Lend
 	isParent     bool       // it has done so
+	backsOff     bool       // it is lent, but waits for its next attempt; see Worker.BackOff
 	seat         *seat      // if it is a rank
 	then         []workItem // the rest of its span
 	replica      replicaRun

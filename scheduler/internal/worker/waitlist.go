@@ -214,7 +214,7 @@ func (f *forecast) wakeAll(tickets []*ticket) (out []effect.Effect) {
 		if f.settled() {
 			break
 		}
-		passedOver := l.silent[t.coordinator] || !w.accepts() || w.holdsBack(now, t)
+		passedOver := l.silent[t.coordinator] || !w.acceptsAt(t.turn.Depth) || w.holdsBack(now, t)
 		if t.lease == nil && passedOver {
 			continue
 		}

@@ -83,6 +83,7 @@ type Worker struct {
 
 	declined declinedJobs
 	draining bool   // it accepts no more tasks
+	stopping bool   // with draining: not even subtasks
 	paused   bool   // it accepts no tasks or calls until Resume
 	held     bool   // likewise until the end of a restart; see Hold
 	full     string // the reason that there is no space for results, or ""
@@ -161,7 +162,7 @@ func (w *Worker) Offered(now time.Time, from peer.ID, o *protocol.Offer, missing
 	if w.paused {
 		refusal = member.PauseRefusal
 	}
-	if w.draining {
+	if w.drainBars(o.Turn.Depth) {
 		refusal = member.DrainRefusal
 	}
 	o = markPreemptible(o)
@@ -235,7 +236,7 @@ func (w *Worker) Awarded(now time.Time, from peer.ID, a *protocol.Award, needs f
 		}
 	}
 	w.reserved.awarded(from, a)
-	if !w.accepts() {
+	if !w.acceptsAt(a.Turn.Depth) {
 		return w.returned(a.Job, a.Tasks)
 	}
 	return w.take(now, a.Job, a.Tasks, a.Common, a.Turn, needs)

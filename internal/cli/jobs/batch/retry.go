@@ -63,7 +63,11 @@ func explainDelay(plan pipeline.RetryPlan, stderr io.Writer) {
 
 // describeRetry says what runs again, and with which files.
 func describeRetry(plan pipeline.RetryPlan, retried api.Retried, stderr io.Writer) {
-	text := fmt.Sprintf("rerunning %d of %s", retried.Commands, quantity.Count(retried.Commands+retried.Kept, "command"))
+	unit := "command"
+	if plan.IsCall {
+		unit = "call"
+	}
+	text := fmt.Sprintf("rerunning %d of %s", retried.Commands, quantity.Count(retried.Commands+retried.Kept, unit))
 	if len(retried.Replaced) > 0 {
 		text += " with a new " + termtext.Printable(strings.Join(retried.Replaced, ", "))
 	}
@@ -95,7 +99,7 @@ func waitForRetry(ctx context.Context, c *localapi.Client, job protocol.CID, std
 	if err != nil && ctx.Err() != nil {
 		return cause.WithHint(err, "the job is still running; wait again with: meshnode job wait "+job.String())
 	}
-	if err = cmp.Or(err, advice.CommandsError(st)); err == nil {
+	if err = cmp.Or(err, advice.CommandsError(st)); err == nil && st.Commands {
 		fmt.Fprintf(stderr, "meshnode: fetch its output and any returned files with: meshnode job result %s --files DIR\n", job)
 	}
 	return submit.EndReport(ctx, c, job, err, stderr)

@@ -1,10 +1,14 @@
 package result
 
 import (
+	"bytes"
 	"context"
+	"fmt"
 	"io"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/base/cause"
+	"github.com/meshnode/meshnode/internal/core/pool/value"
 	"github.com/meshnode/meshnode/internal/frontend/receive"
 	"github.com/meshnode/meshnode/internal/server/localapi"
 	"github.com/meshnode/meshnode/protocol"
@@ -47,5 +51,22 @@ func (o Output) Fetch(ctx context.Context, c *localapi.Client, job protocol.CID,
 	if o.Node != "" {
 		return o.collectOnNode(ctx, c, st, stdout, stderr)
 	}
+	if isOneCall := st.Call != nil && st.Items == 0; isOneCall && o.Path == "" && Available(st) {
+		return o.printValue(ctx, c, job, stdout, stderr)
+	}
 	return p.collect(ctx, c, o, st, stdout, stderr)
+}
+
+// printValue prints the value of a durable call as JSON, even if it is stored as CBOR.
+func (o Output) printValue(ctx context.Context, c *localapi.Client, job protocol.CID, stdout, stderr io.Writer) error {
+	var encoded bytes.Buffer
+	if err := o.FetchPlain(ctx, c, job, &encoded, stderr); err != nil {
+		return err
+	}
+	text, err := value.Show(bytes.TrimSuffix(encoded.Bytes(), []byte("\n")))
+	if err != nil {
+		return cause.WithHint(fmt.Errorf("the value cannot be shown as JSON: %w", err), "save its encoded form with --out")
+	}
+	_, err = fmt.Fprintf(stdout, "%s\n", text)
+	return err
 }

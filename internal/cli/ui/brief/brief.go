@@ -123,7 +123,7 @@ func (j Job) restart() string {
 	return "start over"
 }
 
-// work returns at most two rows on what the job runs.
+// work returns at most three rows on what the job runs.
 func (j Job) work() (rows render.Facts) {
 	st := j.Status
 	command := j.Setup.Command
@@ -134,6 +134,9 @@ func (j Job) work() (rows render.Facts) {
 	if overview.IsOneScript(st) {
 		rows.Add("from", j.origin())
 		return rows
+	}
+	if facts := render.CallFacts(st); st.Items == 0 && len(facts) > 0 { // its tasks would say nothing
+		return facts
 	}
 	d := render.Describe(st, j.Names)
 	if len(d.Runs) > 0 {
@@ -292,6 +295,8 @@ func (j Job) next() (rows render.Facts) {
 		rows.Add("next", "read its log: "+j.command("logs"))
 		if st.Commands && st.Service == nil {
 			rows.Add("then", j.retry())
+		} else if st.Call != nil {
+			rows.Add("then", "run it again: "+j.command("retry"))
 		}
 	case st.Service != nil && st.Service.CrashLoop:
 		rows.Add("next", "read its log: "+j.command("logs"))

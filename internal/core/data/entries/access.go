@@ -122,9 +122,17 @@ func (e *Entries) nameNodes(err error, label string, ids []peer.ID) error {
 
 func (e *Entries) accessOnce(ctx context.Context, name protocol.EntryName, change scheduler.Change, evidence bool) (*protocol.Entry, error) {
 	bucket := name.Bucket()
-	ranked := scheduler.Keepers(bucket, e.cfg.Live())
+	isFixed, candidates := e.cfg.Fixed != nil && name.IsKeyedJob(), e.cfg.Live
+	if isFixed {
+		candidates = e.cfg.Fixed
+	}
+	ranked := scheduler.Keepers(bucket, candidates())
 	a := scheduler.NewAccess(name, entryCopies, e.cfg.ID, ranked, change, e.verifier.sign, e.cfg.Clock, rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64())))
-	a.RequireStationary(e.cfg.Portables())
+	if isFixed {
+		a.FixReplicas()
+	} else {
+		a.RequireStationary(e.cfg.Portables())
+	}
 	if evidence {
 		a.RequireEvidence()
 	}

@@ -50,7 +50,7 @@ type Region interface {
 	NameOf(p peer.ID) string
 }
 
-// Config holds the dependencies of Entries. Every field is required.
+// Config holds the dependencies of Entries. Every field but Fixed is required.
 type Config struct {
 	ID     peer.ID // this node
 	Boot   uint64  // identifies this run of the node
@@ -61,6 +61,8 @@ type Config struct {
 	Logger *slog.Logger
 	// Live returns the live storing nodes that are not draining.
 	Live func() []peer.ID
+	// Fixed, if set, replaces Live for the keys of jobs. Their replicas then stay the same while they are offline.
+	Fixed func() []peer.ID
 	// Portables returns the nodes that rank last as holders. Entries then get a copy on a node that does not.
 	Portables func() scheduler.Portables
 	// Skipped is called with the stationary nodes that a write has skipped because they are full.

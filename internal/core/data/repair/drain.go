@@ -89,7 +89,7 @@ type DrainConfig struct {
 	Loop      *Loop
 	Worker    Worker
 	Submitter Submitter
-	// Processes counts the running workers of calls that cannot be repeated on another node. A drain
+	// Processes counts the running workers of calls that end with the node: processes and Go functions. A drain
 	// waits for them as it does for tasks.
 	Processes   func() int
 	Registers   Registers

@@ -48,9 +48,10 @@ const (
 
 // entry is an open job. A node may have a million, so times are Unix microseconds.
 type entry struct {
-	id    protocol.CID
-	queue *queue
-	group *group // nil unless the job is parked, and has been ranked
+	id     protocol.CID
+	queue  *queue
+	group  *group  // nil unless the job is parked, and has been ranked
+	family *family // nil unless the job has a parent
 
 	since  int64 // see Place
 	until  int64 // 0 unless it sleeps until then
@@ -58,6 +59,7 @@ type entry struct {
 	timer  int64 // when it is next looked at; 0 unless it is among the timers
 
 	queueIndex, timerIndex, parkedIndex int32
+	calls                               int32 // see Place
 
 	priority  int16
 	copies    uint8
@@ -91,10 +93,11 @@ type Backlog struct {
 	parked  []*entry
 	dormant int // the parked jobs that sleep until their start times
 
-	queues  queues
-	leaders leaders
-	timers  entryHeap
-	after   dependencies
+	queues   queues
+	leaders  leaders
+	timers   entryHeap
+	after    dependencies
+	families families
 
 	unranked int                  // parked[:unranked] may have other leaders now
 	visits   []*entry             // to be loaded, the first one first
@@ -105,7 +108,7 @@ type Backlog struct {
 func New(self peer.ID, window int) *Backlog {
 	return &Backlog{
 		entries: map[protocol.CID]*entry{}, queues: newQueues(window), leaders: newLeaders(self),
-		timers: newTimers(), after: newDependencies(), visiting: map[*entry]time.Time{},
+		timers: newTimers(), after: newDependencies(), families: newFamilies(), visiting: map[*entry]time.Time{},
 	}
 }
 
@@ -158,7 +161,9 @@ func (b *Backlog) entryOf(id protocol.CID, p Place) *entry {
 	e := b.entries[id]
 	if e == nil {
 		e = &entry{id: id, queue: b.queues.join(p.Class), since: p.Since, priority: p.Priority, copies: p.Copies, hasKey: p.HasKey}
+		e.queue.function = p.Func
 		b.entries[id] = e
+		b.families.join(e, p.Parent)
 	}
 	return e
 }
@@ -179,6 +184,10 @@ func (b *Backlog) Park(at time.Time, id protocol.CID, p Place) {
 	b.parked = append(b.parked, e)
 	e.since = p.Since
 	e.review = p.Review
+	if e.isOrphan() {
+		e.review = 0
+	}
+	e.calls = p.Calls
 	b.sleep(e, p.Until, p.After)
 	if e.isDormant = p.IsDormant; e.isDormant {
 		b.dormant++
@@ -247,10 +256,12 @@ func (b *Backlog) Remove(id protocol.CID) {
 	}
 	b.queues.leave(e)
 	b.queues.quit(e.queue)
+	b.families.leave(e)
 	delete(b.visiting, e)
 	delete(b.entries, id)
 	if len(b.entries) == 0 { // neither maps nor slices shrink
 		b.entries = map[protocol.CID]*entry{}
+		b.families = newFamilies()
 		b.parked, b.visits, b.timers.entries = nil, nil, nil
 	}
 }

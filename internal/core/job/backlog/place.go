@@ -30,10 +30,15 @@ type Place struct {
 	// The job cannot start before Until, nor before the jobs in After have ended.
 	Until int64          `cbor:"6,keyasint,omitempty"`
 	After []protocol.CID `cbor:"7,keyasint,omitempty"`
-	// IsDormant means that Until is the job's start time. No node needs heartbeats for it until shortly before.
+	// IsDormant means that Until is the start time of the job or of its next attempt. No node needs heartbeats for it until shortly before.
 	IsDormant bool `cbor:"9,keyasint,omitempty"`
 	// HasKey means that new members must be passed the key of the job's variables.
 	HasKey bool `cbor:"8,keyasint,omitempty"`
+	// Parent is the job whose cancellation ends this one; see family.go.
+	Parent protocol.CID `cbor:"10,keyasint,omitzero"`
+	// Func is the Go function of the job's first stage, if any, and Calls the number of its unfinished tasks.
+	Func  string `cbor:"11,keyasint,omitempty"`
+	Calls int32  `cbor:"12,keyasint,omitempty"`
 }
 
 // Takes reports whether a job may ever be parked. A service or a schedule is never done with waiting, and a job that
@@ -43,7 +48,7 @@ func Takes(m *protocol.Manifest) bool { return !m.Early && !m.Traits().Standing 
 // PlaceOf returns the place of a job that meets no obstacle.
 func PlaceOf(m *protocol.Manifest) Place {
 	p := Place{
-		Class: classOf(m), Copies: uint8(m.Copies), HasKey: m.Secrets.KeyFollows(),
+		Class: classOf(m), Copies: uint8(m.Copies), HasKey: m.Secrets.KeyFollows(), Parent: m.Origin.Parent, Func: m.Func(),
 		Since: max(m.Created.UnixMicro(), m.Schedule.Begin.UnixMicro()), Review: m.RunUntil.UnixMicro(),
 	}
 	if m.Policy.Script || m.Policy.Queue == protocol.ByPriority {
@@ -57,7 +62,7 @@ func (p Place) Parked(at time.Time, m *protocol.Manifest, o scheduler.Obstacle) 
 	p.After = o.After
 	if !o.Until.IsZero() {
 		p.Until = o.Until.UnixMicro()
-		p.IsDormant = o.Until.Equal(m.Schedule.Begin)
+		p.IsDormant = o.IsStart
 		p.Since = max(p.Since, p.Until) // or jobs that keep failing would hide the rest of their queue
 	}
 	if m.Traits().Scripts {
@@ -71,8 +76,8 @@ func (p Place) Parked(at time.Time, m *protocol.Manifest, o scheduler.Obstacle) 
 }
 
 // StartsMuchLater reports whether a job's start time is so far off that each coordinator may park it by itself.
-func StartsMuchLater(at time.Time, m *protocol.Manifest) bool {
-	return at.Add(quietLead).Before(m.Schedule.Begin)
+func StartsMuchLater(at time.Time, o scheduler.Obstacle) bool {
+	return o.IsStart && at.Add(quietLead).Before(o.Until)
 }
 
 func (p Place) sleeps() bool { return p.Until != 0 || len(p.After) > 0 }

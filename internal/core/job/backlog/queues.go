@@ -21,10 +21,11 @@ const (
 
 // queue has the jobs of one class that wait for room.
 type queue struct {
-	class   Class
-	members int // the entries of the class, in any state
-	window  []seat
-	behind  entryHeap
+	class    Class
+	function string // see Place.Func
+	members  int    // the entries of the class, in any state
+	window   []seat
+	behind   entryHeap
 
 	isDirty  bool
 	turn     *list.Element // in queues.serving or queues.starved, or nil while the queue is empty

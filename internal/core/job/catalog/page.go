@@ -14,16 +14,21 @@ import (
 // Page returns up to q.Limit of the jobs that q selects, newest first, and the number of those that follow. Loaded are
 // the jobs that have no current row.
 //
-// If q selects only by phase, Page reads no further than the page. Otherwise it reads all rows of those phases.
+// If q selects only by phase, Page reads no further than the page. Otherwise it reads all rows of those phases,
+// except for a later page of a list by NamePrefix. Such a list is read to its end, so more is then at most 1.
 func (c *Catalog) Page(loaded []protocol.JobBrief, q *protocol.JobList) (page []protocol.JobBrief, more int, err error) {
 	filter := q.Selection()
 	isLoaded := make(map[protocol.CID]bool, len(loaded))
 	for i := range loaded {
 		isLoaded[loaded[i].Job] = true
 	}
+	var from *protocol.JobCursor
+	if filter.NamePrefix != "" && filter.PerName == 0 {
+		from = q.After
+	}
 	stored := func(l list) iter.Seq[protocol.JobBrief] {
 		return func(yield func(protocol.JobBrief) bool) {
-			failure := c.eachListed(l, func(r *Row) error {
+			failure := c.eachListedFrom(l, from, func(r *Row) error {
 				if filter.Matches(&r.JobBrief) && !isLoaded[r.Job] && !yield(r.JobBrief) {
 					return errEnough
 				}
@@ -45,6 +50,9 @@ func (c *Catalog) Page(loaded []protocol.JobBrief, q *protocol.JobList) (page []
 	if reflect.DeepEqual(*filter, protocol.JobFilter{Phases: filter.Phases}) {
 		total = c.Count(filter.Phases) + len(selected)
 	}
+	if from != nil {
+		total = 0
+	}
 	page, more = cut(jobs, total, q)
 	return page, more, err
 }
@@ -65,9 +73,16 @@ func PageOf(jobs []protocol.JobBrief, q *protocol.JobList) (page []protocol.JobB
 // errEnough ends a scan early.
 var errEnough = errors.New("the reader needs no more rows")
 
-func (c *Catalog) eachListed(l list, f func(*Row) error) error {
+func (c *Catalog) eachListed(l list, f func(*Row) error) error { return c.eachListedFrom(l, nil, f) }
+
+// eachListedFrom begins at a position, unless that is nil.
+func (c *Catalog) eachListedFrom(l list, from *protocol.JobCursor, f func(*Row) error) error {
+	first := l.prefix
+	if from != nil {
+		first = l.keyAt(*from)
+	}
 	var r Row
-	return c.store.ListMeta(l.prefix, func(key string, value []byte) (err error) {
+	return c.store.ListMetaFrom(l.prefix, first, func(key string, value []byte) (err error) {
 		var isValid bool
 		if r, isValid = decodeListRow(key[len(l.prefix):], value); isValid {
 			err = f(&r)

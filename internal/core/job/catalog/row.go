@@ -91,10 +91,11 @@ func (r *Row) list() list {
 	return endedList
 }
 
-// listKey sorts as protocol.JobCursor does.
-func (r *Row) listKey() string {
-	started := newestFirst(uint64(r.Cursor().Started))
-	return string(binary.BigEndian.AppendUint64([]byte(r.list().prefix), started)) + string(r.Job)
+func (r *Row) listKey() string { return r.list().keyAt(r.Cursor()) }
+
+// keyAt returns a key that sorts as its position does.
+func (l list) keyAt(at protocol.JobCursor) string {
+	return string(binary.BigEndian.AppendUint64([]byte(l.prefix), newestFirst(uint64(at.Started)))) + string(at.Job)
 }
 
 // newestFirst converts between a signed time and a number that sorts in the opposite order. It is its own inverse.

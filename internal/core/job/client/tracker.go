@@ -144,11 +144,24 @@ func (c *Client) isCutOff(ctx context.Context, job protocol.CID, coordinators []
 	if !slices.ContainsFunc(c.cluster.NotAlive(), mayStore) {
 		return false
 	}
-	if len(c.cluster.Storing()) == 0 || c.cluster.CutOff() {
+	if len(c.cluster.Storing()) == 0 || c.cluster.CutOff() || !c.reachesHolders(job) {
 		return true
 	}
 	_, err := c.store.Get(ctx, job) // a mistaken ID has no manifest
 	return err == nil
+}
+
+// reachesHolders reports whether most of the nodes that would hold a job are live. Portable ones count only if no other
+// would, because they may be away for weeks.
+func (c *Client) reachesHolders(job protocol.CID) bool {
+	portables := c.cluster.PortableCoordinators()
+	holders := portables.Stewards(job, protocol.DefaultCopies, c.cluster.AllStoring())
+	if stationary := slices.DeleteFunc(slices.Clone(holders), c.cluster.Portable); len(stationary) > 0 {
+		holders = stationary
+	}
+	all, alive := len(holders), c.cluster.Alive()
+	absent := slices.DeleteFunc(holders, func(id peer.ID) bool { return slices.Contains(alive, id) })
+	return 2*len(absent) < all
 }
 
 // mayReturn reports whether a member has been neither removed nor drained.

@@ -8,15 +8,17 @@ import (
 	"github.com/meshnode/meshnode/protocol"
 )
 
-// Dependencies returns the jobs that this node's actively coordinated jobs wait for.
+// Dependencies returns the jobs that this node's actively coordinated jobs wait for, and the parents that are due for a
+// check.
 func (e *Engine) Dependencies(ctx context.Context) (jobs []protocol.CID) {
-	e.loop.Do(ctx, func(time.Time) {
+	e.loop.Do(ctx, func(now time.Time) {
 		for _, j := range e.loop.open.byID {
 			if j.coordinator.Acting() {
 				jobs = append(jobs, j.plan.After.Pending()...)
 			}
 		}
 		jobs = append(jobs, e.loop.parking.Awaited()...)
+		jobs = append(jobs, e.loop.parking.Parents(now)...)
 	})
 	return slices.Compact(slices.Sorted(slices.Values(jobs)))
 }
@@ -28,6 +30,8 @@ func (e *Engine) ObserveDependency(ctx context.Context, job protocol.CID, st *pr
 	e.loop.Do(ctx, func(now time.Time) {
 		if hasEnded {
 			e.loop.parking.Ended(job)
+			// A node that knows only of a job's removal takes it for canceled.
+			e.loop.parking.parentEnded(job, st.State == protocol.StateCancelled && st.Removal == nil)
 		}
 		for j := range e.loop.open.all() {
 			// A passive coordinator would keep an outcome that may become void, and not record it.

@@ -87,6 +87,9 @@ func (cm *committer) runnable(ctx context.Context, m *protocol.Manifest) error {
 // the job's bundle and manifest, and has the other coordinators record the commit. The submitter has
 // verified so many copies of any stored inputs. It returns the number of copies with which the job runs.
 func (cm *committer) commit(ctx context.Context, doc []byte, inputCopies int) (copies int, err error) {
+	if err := cm.Cluster.CheckMajority(); err != nil {
+		return 0, err
+	}
 	id, m, err := cm.admit(ctx, doc)
 	if err != nil {
 		return 0, err

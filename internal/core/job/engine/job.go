@@ -152,6 +152,9 @@ func (l *loop) newJob(now time.Time, id protocol.CID, m *protocol.Manifest) *job
 		l.members.refreshRemote()
 	}
 	j.coordinator.SetAwake(l.awake)
+	if l.Cluster.NeedsMajority() && l.Cluster.IsLocal(j.home) {
+		j.coordinator.RequireMajority()
+	}
 	l.setNodes(now, j)
 	return j
 }
@@ -365,6 +368,7 @@ func (l *loop) end(now time.Time, j *job) {
 	j.resendUntil = now.Add(resendFor)
 	l.open.remove(j)
 	l.parking.remove(id)
+	l.parking.parentEnded(id, j.plan.IsCanceled())
 	j.place = nil
 	l.perform(now, l.worker.Drop(id))
 	l.freeScratch(j)

@@ -201,6 +201,19 @@ func (p *parking) add(j *job) {
 	j.place = new(backlog.PlaceOf(m))
 	p.Add(j.plan.Job, *j.place)
 	p.followQueue(j)
+	if p.IsOrphan(j.plan.Job) {
+		j.coordinator.ParentCanceled()
+	}
+}
+
+// parentEnded ends the children of a job if that was canceled. The job need not have any.
+func (p *parking) parentEnded(id protocol.CID, isCanceled bool) {
+	for _, child := range p.ParentEnded(p.at, id, isCanceled) {
+		if j := p.loop.open.byID[child]; j != nil {
+			j.coordinator.ParentCanceled()
+			p.loop.open.awake[child] = j // a tick now could recurse as deeply as the jobs do
+		}
+	}
 }
 
 // remove takes out a job that has ended or expired. The job need not be known.
@@ -287,6 +300,7 @@ func (p *parking) parkIdle(now time.Time) {
 		}
 		_, obstacle := j.coordinator.Parking().Need(now)
 		place := j.place.Parked(p.at, j.plan.Manifest, obstacle)
+		place.Calls = int32(j.unfinishedCalls())
 		row := j.row(now)
 		row.Place = protocol.Encode(place)
 		entries = append(entries, catalog.Entry{Row: row})
@@ -323,7 +337,8 @@ func (p *parking) onlyWaits(now time.Time, j *job) bool {
 	case !slices.Contains(j.coordinator.Stewards(), p.id):
 		return now.Sub(j.used) >= strayAfter
 	}
-	return j.coordinator.Parking().IsLeftToLeader(now) || backlog.StartsMuchLater(p.at, j.plan.Manifest)
+	_, obstacle := j.coordinator.Parking().Need(now)
+	return j.coordinator.Parking().IsLeftToLeader(now) || backlog.StartsMuchLater(p.at, obstacle)
 }
 
 // unload drops a job whose row is stored.

@@ -267,11 +267,9 @@ func (e *Engine) briefs(ctx context.Context, filter *protocol.JobFilter) (briefs
 // brief does not compute the state of an open job, because the loop may have thousands.
 func (j *job) brief(now time.Time) protocol.JobBrief {
 	m := j.plan.Manifest
-	b := protocol.JobBrief{Job: j.plan.Job, Name: m.Name, Submitter: m.Submitter, Phase: protocol.PhaseOpen}
+	b := protocol.JobBrief{Job: j.plan.Job, Name: m.Name, Submitter: m.Submitter, RetryOf: m.RetryOf(), Phase: protocol.PhaseOpen}
 	if j.plan.Ended() != nil {
 		b = new(j.state(now)).Brief()
-	} else if m.Retry != nil {
-		b.RetryOf = m.Retry.Job
 	}
 	b.Started = j.started
 	return b

@@ -16,6 +16,7 @@ import (
 	"github.com/meshnode/meshnode/internal/core/job/service"
 	"github.com/meshnode/meshnode/internal/core/task"
 	"github.com/meshnode/meshnode/internal/core/task/handover"
+	"github.com/meshnode/meshnode/internal/core/task/scope"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/scheduler"
 )
@@ -114,12 +115,8 @@ func (sr *spanRunner) start(now time.Time, e scheduler.Start, inherited *handove
 	w.Yield = func(k protocol.Key) {
 		sr.loop.Post(sr.Group.Context(), func(now time.Time) { sr.loop.perform(now, sr.loop.worker.Yield(now, s.job, k)) })
 	}
-	w.Lend = func(k protocol.Key, waits bool) {
-		sr.loop.Post(sr.Group.Context(), func(now time.Time) {
-			sr.collect(now, s) // the rest of the span must not wait with it
-			sr.loop.perform(now, sr.loop.worker.Lend(now, s.job, k, waits))
-		})
-	}
+	w.Lend = sr.lender(s, sr.loop.worker.Lend)
+	w.BackOff = sr.lender(s, sr.loop.worker.BackOff)
 	sr.loop.background(func(context.Context) func(time.Time) {
 		for t := first; t != nil; {
 			w.Task, w.Inputs = t.Task, t.Inputs
@@ -132,6 +129,16 @@ func (sr *spanRunner) start(now time.Time, e scheduler.Start, inherited *handove
 		return func(now time.Time) { sr.collect(now, s) }
 	})
 	sr.loop.perform(now, j.coordinator.Object(now, witness{sr.loop, e.Job})) // the task may have failed here before
+}
+
+// lender returns the function with which a task of a span tells the worker that it begins or ends a wait.
+func (sr *spanRunner) lender(s *span, tell func(time.Time, protocol.CID, protocol.Key, bool) []scheduler.Effect) func(protocol.Key, bool) {
+	return func(k protocol.Key, waits bool) {
+		sr.loop.Post(sr.Group.Context(), func(now time.Time) {
+			sr.collect(now, s) // the rest of the span must not wait with it
+			sr.loop.perform(now, tell(now, s.job, k, waits))
+		})
+	}
 }
 
 // errPreempted is the cause with which a script is canceled when it gives way to other work.
@@ -149,6 +156,8 @@ func (sr *spanRunner) stop(e scheduler.Stop) {
 		t.cancel(task.ErrSuperseded)
 	case t.span.manifest.Traits().Scripts && sr.loop.worker.Dropped(e.Job, e.Task):
 		t.cancel(task.ErrDropped)
+	case sr.loop.jobs[e.Job] != nil && sr.loop.jobs[e.Job].plan.IsCanceled():
+		t.cancel(scope.ErrCanceled)
 	default:
 		t.cancel(nil)
 	}
@@ -280,7 +289,7 @@ func (sr *spanRunner) publishInterruption(now time.Time, j *job, o executor.Outc
 		why = "another run of the task was preferred"
 	case how.Preempted:
 		why = "it gave way to other work"
-	case fact != nil && fact.Kind == protocol.Cancelled:
+	case j.plan.IsCanceled():
 		why = "the job was cancelled"
 	case sr.life(o.Manifest) > scheduler.Running:
 		why = "the job expired"

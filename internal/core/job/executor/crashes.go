@@ -21,6 +21,9 @@ func RecordCrash(e *crash.Evidence, dir string, c *cluster.Cluster, ledgers *led
 		company = "this task and other work"
 	}
 	text := fmt.Sprintf("node %s crashed while it ran %s; see %s on that node", c.Name(), company, filepath.Join(dir, crash.ReportFile))
+	if e.Crash == protocol.CrashUnexplained {
+		text = fmt.Sprintf("the process of node %s ended while it ran this task; it was killed, or a function called os.Exit or log.Fatal", c.Name())
+	}
 
 	for _, r := range e.Runs {
 		run := scheduler.CrashOf(r.Task, r.Inputs, e.Crash, text)

@@ -186,8 +186,9 @@ func (x *Executor) Run(ctx context.Context, w task.Work) Outcome {
 	w.Lasting = x.Group.Context()
 	store.Note = w.Note
 	store.Canceled = ctx.Done()
-	if w.Manifest.Stages[w.Task.Stage].InProcess() {
-		defer x.Runner.Crashes().Begin(crash.Run{Node: x.id, Job: w.Job, Task: w.Task, Inputs: o.Receipt.Inputs})()
+	if stage := &w.Manifest.Stages[w.Task.Stage]; stage.InProcess() {
+		isFunc := slices.ContainsFunc(stage.Steps, func(p protocol.Program) bool { return p.Kind == protocol.Func })
+		defer x.Runner.Crashes().Begin(crash.Run{Node: x.id, Job: w.Job, Task: w.Task, Inputs: o.Receipt.Inputs, IsFunc: isFunc})()
 	}
 	out, err := x.run(ctx, w)
 	o.Receipt.Took = time.Since(began)
@@ -202,7 +203,7 @@ func (x *Executor) Run(ctx context.Context, w task.Work) Outcome {
 	switch exit := replicaExit(ctx, w.Manifest, out, err); {
 	case exit != nil:
 		err = exit
-		o.Failure = x.Failure(&o.Receipt, err)
+		o.Failure = x.Failure(&o, err)
 		o.unguard = x.Store.Guard([]protocol.CID{o.Failure.Log})
 	case ctx.Err() != nil:
 		err = nil // a canceled run has not failed
@@ -212,7 +213,7 @@ func (x *Executor) Run(ctx context.Context, w task.Work) Outcome {
 		}
 		x.guard(&o)
 	case err != nil:
-		o.Failure = x.Failure(&o.Receipt, err)
+		o.Failure = x.Failure(&o, err)
 		o.Peak = o.Failure.Memory
 	default:
 		o.Peak = out.PeakMemory
@@ -227,7 +228,7 @@ func (x *Executor) Run(ctx context.Context, w task.Work) Outcome {
 // run runs a task on this node.
 func (x *Executor) run(ctx context.Context, w task.Work) (task.Output, error) {
 	ctx = SpareSubmitter(ctx, &w)
-	if w.GivenUp != "" {
+	if w.GivenUp != "" && !w.Manifest.CallsEachItem() {
 		return task.Output{}, &task.Failed{Kind: protocol.FailTrap, Text: w.GivenUp, Last: true}
 	}
 	return x.through(ctx, w, x.hooks)
@@ -304,16 +305,23 @@ func (x *Executor) StoreLog(log []byte) protocol.CID {
 	return c
 }
 
-// Failure describes the failed run that r identifies.
-func (x *Executor) Failure(r *protocol.Receipt, err error) *protocol.Failure {
+// Failure describes the failed run that o identifies.
+func (x *Executor) Failure(o *Outcome, err error) *protocol.Failure {
+	r := &o.Receipt
 	var f *task.Failed
 	if !errors.As(err, &f) {
 		f = &task.Failed{Kind: protocol.FailHost, Text: err.Error()}
 	}
 	run := &protocol.Failure{
 		Task: r.Task, Inputs: r.Inputs, Kind: f.Kind, Code: f.Code, Lost: f.Lost, Memory: f.Memory, Item: f.Item,
-		Text: protocol.Cut(f.Text, protocol.MaxText/2), Tail: LogTail(f.Log), Log: x.StoreLog(f.Log), Cause: f.Cause(),
-		Input: f.Input, Reason: f.Reason, Last: f.Last, Permanent: f.Permanent, Rank: f.Rank,
+		Text: protocol.Cut(f.Text, protocol.MaxText/2), Tail: LogTail(f.Log), Cause: f.Cause(),
+		Input: f.Input, Reason: f.Reason, Last: f.Last, Permanent: f.Permanent, Rank: f.Rank, Why: f.Why,
+	}
+	if tailSuffices := o.Manifest.Func() != "" && len(run.Tail) == len(f.Log); !tailSuffices { // a call then stays out of repair
+		run.Log = x.StoreLog(f.Log)
+	}
+	if f.Delay > 0 {
+		run.NotBefore = x.Cluster.Clock.Now().Add(f.Delay)
 	}
 	if run.Kind == protocol.FailHost && errors.Is(err, storage.ErrFull) {
 		run.Code = protocol.NoRoom

@@ -139,7 +139,7 @@ func (x *Executor) reportLate(ctx context.Context, o Outcome) {
 		x.publish(ctx, []Outcome{o}, o.Receipt.Log.Defined())
 	case ctx.Err() == nil:
 		o.Release()
-		run := x.Failure(&o.Receipt, fmt.Errorf("storing the output: %w", err))
+		run := x.Failure(&o, fmt.Errorf("storing the output: %w", err))
 		x.Reporter.ReportFailure(ctx, o.Receipt.Job, run)
 	}
 }

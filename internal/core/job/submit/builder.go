@@ -39,6 +39,9 @@ type builder struct {
 	early    bool // the job may start before its commit
 	relayed  bool // it does, and its holders get its shared files from its workers
 
+	isChild bool         // the job ends with the cancellation of the job whose function submits it
+	retries protocol.CID // see protocol.Origin
+
 	files    []protocol.File // that accompany the programs
 	programs map[string]*protocol.Program
 	binaries map[string]protocol.CID // by path
@@ -79,7 +82,7 @@ func (b *builder) build(ctx context.Context) (m *protocol.Manifest, doc []byte, 
 	if err != nil {
 		return nil, nil, err
 	}
-	if err := b.Cluster.MaySubmit(b.Cluster.ID()); err != nil {
+	if err := cmp.Or(b.Cluster.MaySubmit(b.Cluster.ID()), b.Cluster.CheckMajority()); err != nil {
 		return nil, nil, err
 	}
 	if err := b.checkDependencies(ctx, b.spec.After, b.spec.Conditions); err != nil {
@@ -121,6 +124,10 @@ func (b *builder) build(ctx context.Context) (m *protocol.Manifest, doc []byte, 
 	m.Bytes = b.bytes
 	m.Submitter = b.Cluster.ID()
 	m.Origin = scope.Origin(ctx)
+	m.Origin.Retries = b.retries
+	if !b.isChild {
+		m.Origin.Parent = ""
+	}
 	inheritPriority(&m.Policy, scope.Of(ctx).Priority)
 	m.Region = b.Cluster.Region()
 	if err := b.storeContent(ctx, m, data); err != nil {

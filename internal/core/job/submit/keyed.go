@@ -18,7 +18,7 @@ import (
 // manifest under the key by compare-and-swap, and then commits the job. If it dies in between, the next submitter
 // finds the record and commits that same job. A commit that has failed may still have started the job, so such a job is
 // never canceled, and each later submitter repeats the commit while the job is open. Each side of a partition has its
-// own record.
+// own record, unless the nodes require a majority.
 
 // errKeyChanged reports that another submitter has written a key since it was read.
 var errKeyChanged = errors.New("the key has changed")
@@ -33,6 +33,7 @@ func (s *Service) SubmitKeyed(
 ) (_ protocol.CID, err error) {
 	hold := s.Store.Hold()
 	b := s.newBuilder(hold, &spec, nil)
+	b.retries = replaced
 	defer func() {
 		hold.Release()
 		s.Content.CloseAll([]*content.Upload{b.upload}, b.imported, err)
@@ -50,7 +51,7 @@ func (s *Service) SubmitKeyed(
 		}
 		job, err := s.adopt(ctx, seen, replaced)
 		if job.Defined() && replaced.Defined() && !isReplacement(seen, replaced, m.Name) {
-			return "", fmt.Errorf("%w: the key of job %s now belongs to job %s; retry that one instead", api.ErrInput, replaced, job)
+			return "", fmt.Errorf("%w: job %s has been replaced by job %s; retry that one instead", api.ErrInput, replaced, job)
 		}
 		if job.Defined() || err != nil {
 			return job, err

@@ -78,10 +78,20 @@ type ModulePreparer func(ctx context.Context, path, compiled string) (module str
 
 // Submit submits a job. It fails with api.ErrInput, api.ErrNoCapableNode and api.ErrOldMembers. If it fails after
 // the job was sent, it also returns the ID, because the job may have started.
-func (s *Service) Submit(ctx context.Context, spec api.JobSpec, progress api.Progress) (_ protocol.CID, err error) {
+func (s *Service) Submit(ctx context.Context, spec api.JobSpec, progress api.Progress) (protocol.CID, error) {
+	return s.submit(ctx, spec, progress, false)
+}
+
+// SubmitChild is like Submit. If a function has received ctx, canceling its job cancels the new one too.
+func (s *Service) SubmitChild(ctx context.Context, spec api.JobSpec) (protocol.CID, error) {
+	return s.submit(ctx, spec, nil, true)
+}
+
+func (s *Service) submit(ctx context.Context, spec api.JobSpec, progress api.Progress, isChild bool) (_ protocol.CID, err error) {
 	hold := s.Store.Hold() // until other nodes have the imported files
 	release := hold.Release
 	b := s.newBuilder(hold, &spec, progress)
+	b.isChild = isChild
 	defer func() {
 		release()
 		s.Content.CloseAll([]*content.Upload{b.upload}, b.imported, err)
@@ -195,6 +205,9 @@ func commit(ctx context.Context, c *cluster.Cluster, replicas *replica.Service, 
 	if len(c.Storing()) == 0 {
 		return errNoCoordinator(c)
 	}
+	if err := c.CheckMajority(); err != nil {
+		return err
+	}
 	key := ""
 	inline, small := replicas.Inline(ctx, m.Bundle())
 	if !small {
@@ -224,6 +237,9 @@ func commit(ctx context.Context, c *cluster.Cluster, replicas *replica.Service, 
 		}
 		if refusal := noCapableNode(answer); refusal != nil { // the others would say the same
 			cancel(refusal)
+		}
+		if least := c.MinCopies(m.Copies); err == nil && answer.Copies < least {
+			return scheduler.Reply{}, rpc.RemoteError(fmt.Sprintf("it reached only %d of the %d nodes that are a majority", answer.Copies, least))
 		}
 		if err == nil {
 			pause.Store(int64(answer.Pause))

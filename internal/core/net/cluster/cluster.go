@@ -88,6 +88,7 @@ type Config struct {
 	Name         string         // of this node
 	Capabilities protocol.Needs // what this node offers to tasks
 	Disk         uint64         // see protocol.StoreSpace; may be 0
+	Majority     bool           // see node.Config
 	// Funcs maps the names of this program's functions to their IDs; see FuncID.
 	Funcs map[string]string
 }

@@ -16,10 +16,10 @@ import (
 // maxOutdatedNamed bounds the members that an error names.
 const maxOutdatedNamed = 5
 
-// Readers returns the given members whose release can read a manifest. All can, except that level 1 cannot read
-// that of a call with a delay.
+// Readers returns the given members whose release can read a manifest. All can, except that of a call with a delay
+// or a backoff.
 func (c *Cluster) Readers(m *protocol.Manifest, ids []peer.ID) []peer.ID {
-	if !m.Delayed() {
+	if _, someMayFail := m.ReadersNeed(); !someMayFail {
 		return ids
 	}
 	unable := c.nonReaders(m)
@@ -39,7 +39,7 @@ func (c *Cluster) nonReaders(m *protocol.Manifest) map[peer.ID]string {
 
 // CheckReaders fails with api.ErrOldMembers if a live storing member cannot read a manifest.
 func (c *Cluster) CheckReaders(ctx context.Context, m *protocol.Manifest) error {
-	if !m.Delayed() {
+	if _, someMayFail := m.ReadersNeed(); !someMayFail {
 		return nil
 	}
 	storing := c.Storing()
@@ -56,8 +56,12 @@ func (c *Cluster) CheckReaders(ctx context.Context, m *protocol.Manifest) error 
 		return nil
 	}
 	slices.Sort(names)
-	return fmt.Errorf("%w (%s), which cannot coordinate a call with a delay; update meshnode there and restart it, or stop that node",
-		api.ErrOldMembers, quantity.JoinUpTo(names, ", ", maxOutdatedNamed))
+	option := "delay"
+	if m.BacksOff() {
+		option = "backoff"
+	}
+	return fmt.Errorf("%w (%s), which cannot coordinate a call with a %s; update meshnode there and restart it, or stop that node",
+		api.ErrOldMembers, quantity.JoinUpTo(names, ", ", maxOutdatedNamed), option)
 }
 
 // AllHave reports whether all the given members are known to have a feature that has a label.

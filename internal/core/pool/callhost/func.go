@@ -36,11 +36,11 @@ func (w *funcWorker) Call(call []byte) ([]byte, error) {
 	defer lender.Close()
 	ctx, end := scope.With(w.ctx, scope.Scope{
 		Name: name, Attempt: header.Failed + 1, Family: w.engage.Family, Held: scope.Hold(header.Held, w.node, w.engage.Reserve),
-		Priority: header.Priority, Lender: lender, Abandoned: w.runner.Abandoned(),
+		Priority: header.Priority, Lender: lender, Tally: w.runner.Tally(name), Abandoned: w.runner.Abandoned(),
 	}, header.Origin)
-	defer end(nil) // a call has no job that could be canceled later
+	defer end()
 
-	b := &calls.Batch{Node: w.node, Level: w.engage.Level, Call: body}
+	b := &calls.Batch{Node: w.node, Level: w.engage.Level, MayCut: header.MayCut, Call: body}
 	var log bytes.Buffer
 	found, err := w.runner.Invoke(calls.WithBatch(ctx, b), name, &log)
 	if w.ctx.Err() != nil {

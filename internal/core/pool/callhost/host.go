@@ -188,6 +188,9 @@ func (h *Host) Lease(from peer.ID, e *protocol.Engage, slot calls.Slot) (calls.L
 func (h *Host) admit(from peer.ID, e *protocol.Engage) error {
 	c := h.cfg.Cluster
 	self := scheduler.Node{ID: c.ID(), Has: c.Capabilities(), Draining: c.Leaving(), NoWork: !c.HasRole(c.ID(), protocol.RoleWork)}
+	if from == c.ID() && isSubtask(e.Program.Kind, e.Depth) {
+		self.Draining = false
+	}
 	self.NoSubmit = !c.HasRole(c.ID(), protocol.RoleSubmit)
 	if why := self.Can(withConfinement(needsOf(&e.Program, e.Reserve), e.Confinement)); why != "" {
 		return &calls.RefusedError{Text: why}
@@ -200,6 +203,9 @@ func (h *Host) admit(from peer.ID, e *protocol.Engage) error {
 	}
 	return nil
 }
+
+// isSubtask reports whether a Go function calls another. Its own node serves it even during a drain, which waits for it.
+func isSubtask(kind protocol.ProgramKind, depth int) bool { return kind == protocol.Func && depth > 0 }
 
 // Start implements calls.Host.
 func (h *Host) Start(ctx context.Context, from peer.ID, e *protocol.Engage, granted calls.Slot, to calls.Observer) (calls.Program, error) {

@@ -16,6 +16,7 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/lifetime"
+	"github.com/meshnode/meshnode/internal/base/quantity"
 	"github.com/meshnode/meshnode/internal/core/job/engine"
 	"github.com/meshnode/meshnode/internal/core/job/runnable"
 	"github.com/meshnode/meshnode/internal/core/job/submit"
@@ -111,7 +112,7 @@ func (h *Host) open(ctx context.Context, hold *storage.Hold, spec api.CallSpec, 
 		return nil, err
 	}
 	m := &sessionMesh{host: h, cluster: h.cfg.Cluster, only: spec.Node, needs: needsOf(program, spec.Reserve),
-		leases: calls.NeedsLease(spec.Reserve), inside: inside}
+		leases: calls.NeedsLease(spec.Reserve), inside: inside, isSubtask: isSubtask(program.Kind, scope.Of(ctx).Depth)}
 	m.needs.Labels = slices.Concat(m.needs.Labels, spec.Require)
 	m.needs = withConfinement(m.needs, confinement)
 	h.cfg.Cluster.Discover(ctx)
@@ -205,6 +206,8 @@ type sessionMesh struct {
 	leases  bool         // a worker needs more than one slot
 	inside  *engine.Slot // the caller's own slot, or nil
 	loans   loans
+
+	isSubtask bool
 }
 
 // Places implements calls.Mesh. This node comes first.
@@ -225,6 +228,9 @@ func (m *sessionMesh) Places() ([]calls.Node, error) {
 			continue
 		}
 		n := m.cluster.Node(member)
+		if member.Self && m.isSubtask {
+			n.Draining = false
+		}
 		place := calls.Node{ID: member.ID, Name: member.Name, Slots: n.Slots, Paused: n.Paused, Load: max(n.Load, m.host.engage(member.ID, 0))}
 		nodes = append(nodes, n)
 		if m.leases {
@@ -250,10 +256,27 @@ func (m *sessionMesh) Places() ([]calls.Node, error) {
 	if out = append(out, m.borrowedPlaces()...); len(out) > 0 {
 		return out, nil
 	}
+	if names := m.capableButOffline(); len(names) > 0 {
+		return nil, fmt.Errorf("the nodes that could are offline (%s); start one of them", quantity.JoinUpTo(names, ", ", maxNamed))
+	}
 	if largest := scheduler.LargestOffer(nodes, m.needs); largest != "" {
 		return nil, fmt.Errorf("%w; %s", why, largest)
 	}
 	return nil, why
+}
+
+// maxNamed bounds the nodes that an error names.
+const maxNamed = 5
+
+// capableButOffline returns the sorted names of the absent members that could run the workers.
+func (m *sessionMesh) capableButOffline() (names []string) {
+	for _, n := range m.cluster.Absent() {
+		if n.CanLater(m.needs) && allows(m.only, n.Has.Name, n.ID) {
+			names = append(names, cmp.Or(n.Has.Name, n.ID.String()))
+		}
+	}
+	slices.Sort(names)
+	return names
 }
 
 // Changed implements calls.Mesh.

@@ -17,10 +17,11 @@ import (
 
 // Batch is a call to a typed function.
 type Batch struct {
-	Node  peer.ID        // the node that runs the call
-	Level protocol.Level // of the caller
-	Call  []byte
-	Reply []byte // nil until the function has returned
+	Node   peer.ID        // the node that runs the call
+	Level  protocol.Level // of the caller
+	MayCut bool           // see protocol.CallHeader
+	Call   []byte
+	Reply  []byte // nil until the function has returned
 }
 
 type batchKey struct{}
@@ -45,7 +46,7 @@ const headerMark = 'H'
 // encodeHeader returns what precedes a call's body, which is nothing for the zero header.
 func encodeHeader(h protocol.CallHeader) []byte {
 	inheritsNothing := h.Priority == 0 && h.Origin == (protocol.Origin{}) && len(h.Held) == 0
-	if h.Failed == 0 && inheritsNothing {
+	if h.Failed == 0 && !h.MayCut && inheritsNothing {
 		return nil
 	}
 	encoded := protocol.Encode(h)

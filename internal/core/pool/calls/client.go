@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+
+	"github.com/meshnode/meshnode/internal/core/task/scope"
 )
 
 // Client calls a registered function through a session, and passes each reply to the code that made
@@ -64,7 +66,7 @@ func (c *Client) Call(ctx context.Context, r Request, done func(reply []byte, er
 	if ctx.Done() != nil {
 		forget = context.AfterFunc(ctx, func() {
 			if c.answer(id, nil, context.Cause(ctx)) {
-				c.session.Forget(id)
+				c.session.forget(id, scope.IsCanceled(ctx))
 			}
 		})
 	}

@@ -28,6 +28,10 @@ const (
 	kindReplyPart frame.Kind = 'Q' // a leading part of the next reply
 	kindWaits     frame.Kind = 'W' // the oldest unanswered call has subtasks
 
+	// kindCancel says that a user has canceled the worker's calls; see cancel.go. An earlier release takes it for a broken
+	// stream, which has the same effect there.
+	kindCancel frame.Kind = 'X'
+
 	// These have a flag as their body; see preempt.go.
 	kindCanPreempt frame.Kind = 'P' // the waiting worker could start in the room of preemptible scripts
 	kindUrge       frame.Kind = 'N' // a call needs it to

@@ -109,21 +109,21 @@ func Serve(ctx context.Context, stream io.ReadWriter, from peer.ID, h Host) erro
 	if err != nil {
 		return err
 	}
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	p := &workerServer{out: frame.NewOutbox(), wake: make(chan struct{}, 1), callerUrges: e.Urges, callerLevel: e.Level}
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	p := &workerServer{out: frame.NewOutbox(), cancel: cancel, wake: make(chan struct{}, 1), callerUrges: e.Urges, callerLevel: e.Level}
 	var others sync.WaitGroup
 	defer others.Wait()
 	defer p.out.Close()
 	others.Go(func() {
 		if p.out.Run(stream) != nil {
-			cancel()
+			cancel(nil)
 		}
 	})
 	readErr := make(chan error, 1)
 	go func() { // exits when the caller of Serve closes the stream
 		readErr <- p.listen(in)
-		cancel()
+		cancel(nil)
 	}()
 	err = p.work(ctx, from, e, h)
 	if ctx.Err() != nil { // the caller is gone
@@ -153,8 +153,9 @@ func exitMessage(err error) protocol.Disengaged {
 
 // workerServer connects one stream to one worker.
 type workerServer struct {
-	out  *frame.Outbox
-	wake chan struct{} // signaled when calls arrive
+	out    *frame.Outbox
+	cancel context.CancelCauseFunc // stops the worker
+	wake   chan struct{}           // signaled when calls arrive
 
 	urged       atomic.Bool // the caller's last kindUrge
 	canPreempt  bool        // the last kindCanPreempt; used only by work
@@ -189,6 +190,8 @@ func (p *workerServer) listen(in *bufio.Reader) error {
 			p.returnCalls(false)
 		case kindUrge:
 			err = p.handleUrge(body)
+		case kindCancel:
+			p.handleCancel()
 		case kindReturnAck:
 			err = p.handleAck()
 		default:
@@ -250,7 +253,9 @@ func (p *workerServer) next() ([]byte, bool) {
 // work starts the worker and feeds it calls whenever it holds a slot. It returns the reason for the
 // worker's exit, or the error of ctx.
 func (p *workerServer) work(ctx context.Context, from peer.ID, e *protocol.Engage, h Host) error {
-	slot := h.Slot(scheduler.Caller{Peer: from, Session: e.Session, Urges: e.Urges, Family: e.Family, Depth: e.Depth}, e.Now)
+	caller := scheduler.Caller{Peer: from, Session: e.Session, Urges: e.Urges, Family: e.Family, Depth: e.Depth}
+	caller.InProcess = e.Program.Kind == protocol.Func
+	slot := h.Slot(caller, e.Now)
 	lease, err := h.Lease(from, e, slot)
 	if err != nil {
 		return err

@@ -106,6 +106,8 @@ type Session struct {
 	id        uint64
 	maxQueued int // maxQueuedBytes, or less in tests
 
+	callerCtx context.Context // that of Open
+
 	ctx    context.Context // canceled when the session ends, which closes its streams
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
@@ -137,17 +139,18 @@ type Session struct {
 
 // call is a pending call.
 type call struct {
-	id       uint64
-	body     []byte
-	header   []byte
-	avoid    []peer.ID // see Request
-	made     time.Time
-	isParent bool      // it has subtasks
-	workers  []*worker // the workers that it is assigned to
-	since    time.Time // when it was last assigned
-	deaths   int       // workers that crashed while running it
-	outages  []outage  // at most maxLostNodes
-	done     bool      // answered or canceled
+	id         uint64
+	body       []byte
+	header     []byte
+	avoid      []peer.ID // see Request
+	made       time.Time
+	isParent   bool      // it has subtasks
+	workers    []*worker // the workers that it is assigned to
+	since      time.Time // when it was last assigned
+	deaths     int       // workers that crashed while running it
+	outages    []outage  // at most maxLostNodes
+	done       bool      // answered or forgotten
+	isCanceled bool      // it was forgotten because a user has canceled it
 }
 
 // Open starts a session. It returns an error that wraps ErrNoNodes if no node can run the workers.
@@ -159,7 +162,7 @@ func Open(ctx context.Context, o Options, mesh Mesh, to Listener) (*Session, err
 	}
 	s := &Session{
 		o: o, mesh: mesh, listener: to, id: rand.Uint64(), maxQueued: maxQueuedBytes, calls: map[uint64]*call{},
-		places: places, failed: map[peer.ID]*nodeFailures{},
+		callerCtx: ctx, places: places, failed: map[peer.ID]*nodeFailures{},
 		ended: make(chan struct{}), wake: make(chan struct{}, 1),
 	}
 	s.change = sync.NewCond(&s.mu)
@@ -210,6 +213,9 @@ type Request struct {
 	Header protocol.CallHeader // workers of earlier releases do not get it
 	// Avoid lists the nodes on which the call's items have failed. Such a call goes before all others.
 	Avoid []peer.ID
+	// Continues means that the call has the items that a reply has left out. It must be made while that reply is delivered.
+	// It goes first too, and neither waits for room nor is refused after Finish.
+	Continues bool
 }
 
 // request is Call for a Request.
@@ -220,20 +226,20 @@ func (s *Session) request(id uint64, r Request) error {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for s.queue.bytes > s.maxQueued && !s.over {
+	for s.queue.bytes > s.maxQueued && !s.over && !r.Continues {
 		s.change.Wait()
 	}
 	switch {
 	case s.over:
 		return s.err
-	case s.finishing:
+	case s.finishing && !r.Continues:
 		return fmt.Errorf("%w: the session accepts no more calls", ErrInvalidCall)
 	case s.calls[id] != nil:
 		return fmt.Errorf("%w: duplicate call number %d", ErrInvalidCall, id)
 	}
 	c := &call{id: id, body: body, header: encodeHeader(r.Header), avoid: r.Avoid, made: time.Now()}
 	s.calls[id] = c
-	if len(c.avoid) > 0 {
+	if len(c.avoid) > 0 || r.Continues {
 		s.queue.pushFront([]*call{c})
 	} else {
 		s.queue.add(c)
@@ -250,11 +256,15 @@ func (s *Session) request(id uint64, r Request) error {
 var ErrInvalidCall = errors.New("invalid call")
 
 // Forget cancels a call. If the call has already started, its reply is dropped, and a Go function's context is canceled.
-func (s *Session) Forget(id uint64) {
+func (s *Session) Forget(id uint64) { s.forget(id, false) }
+
+// forget is Forget. With isCanceled, the jobs that the call has submitted are canceled too.
+func (s *Session) forget(id uint64, isCanceled bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if c := s.calls[id]; c != nil && !c.done {
 		c.done = true
+		c.isCanceled = isCanceled
 		s.remove(c)
 		for _, w := range c.workers {
 			s.stopIfUseless(w)

@@ -79,7 +79,9 @@ func (s *Session) runWorker(w *worker) {
 		Memory: s.memory, Confinement: s.o.Confinement, Secrets: s.o.Secrets, Urges: true,
 		Level: protocol.CurrentLevel, Depth: s.o.Depth, Family: cmp.Or(s.o.Family, s.id)}
 	s.mu.Unlock()
-	stream, err := s.mesh.Dial(ctx, w.place.ID)
+	streamCtx, closeStream := s.streamContext(ctx, w)
+	defer closeStream()
+	stream, err := s.mesh.Dial(streamCtx, w.place.ID)
 	if err != nil {
 		s.workerExited(w, err)
 		return
@@ -89,10 +91,10 @@ func (s *Session) runWorker(w *worker) {
 	go func() {
 		defer close(written)
 		_ = w.out.Run(stream)
-		stop()
+		closeStream()
 	}()
 	err = s.readFrames(w, bufio.NewReaderSize(stream, readSize))
-	stop()
+	closeStream()
 	w.out.Close()
 	_ = stream.Close()
 	<-written

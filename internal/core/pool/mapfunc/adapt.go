@@ -3,11 +3,13 @@ package mapfunc
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
+	"sync/atomic"
 	"time"
 
 	"github.com/meshnode/meshnode/api"
@@ -15,7 +17,9 @@ import (
 	"github.com/meshnode/meshnode/internal/core/pool/calls"
 	"github.com/meshnode/meshnode/internal/core/pool/value"
 	"github.com/meshnode/meshnode/internal/core/task"
+	"github.com/meshnode/meshnode/internal/core/task/gofunc"
 	"github.com/meshnode/meshnode/internal/core/task/program"
+	"github.com/meshnode/meshnode/internal/core/task/scope"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -24,6 +28,9 @@ const (
 	maxLine = 64 << 20
 	// argsPrefix marks the arguments of a map. Other jobs may call the same function with their own.
 	argsPrefix = "map1 "
+	// callTime is the time after which a worker begins no further item of a call, if its caller allows that. Other work then
+	// gets the slot, and the caller learns of failures. It is as long as a worker's turn in a slot.
+	callTime = 100 * time.Millisecond
 )
 
 // The first byte of each line of a partial result. No JSON value begins with either, so the output
@@ -95,7 +102,7 @@ func (a adapter[In, Out]) run(ctx context.Context, in io.Reader, out, log io.Wri
 	return a.mapLines(ctx, args, first, in, out, log)
 }
 
-// mapBatch calls the function with each item of a call, and sets the reply.
+// mapBatch calls the function with the items of a call, or with as many as begin within callTime, and sets the reply.
 func (a adapter[In, Out]) mapBatch(ctx context.Context, b *calls.Batch) error {
 	format := value.Format{Loose: a.loose}
 	format.First, _ = value.Notations(b.Call)
@@ -104,46 +111,89 @@ func (a adapter[In, Out]) mapBatch(ctx context.Context, b *calls.Batch) error {
 		return err
 	}
 
+	var isLate atomic.Bool // which costs less than a look at the clock for each item
+	if b.MayCut && len(q.Items) > 1 {
+		defer time.AfterFunc(callTime, func() { isLate.Store(true) }).Stop()
+	}
 	r := reply[Out]{format: format, node: b.Node, values: make([]Out, len(q.Items))}
-	for i, in := range q.Items {
-		if ctx.Err() != nil {
-			return ctx.Err()
-		}
-		if undecoded != nil && undecoded[i] != nil {
-			r.fail(i, decodingFailure(undecoded[i]))
-			continue
-		}
-		var failed *failure
-		if r.values[i], failed = callWithin(ctx, q.Limit, a.f, in); failed != nil {
-			r.fail(i, failed)
+	next := 0
+	mapRest := func() {
+		for ; next < len(q.Items) && ctx.Err() == nil && (next == 0 || !isLate.Load()); next++ {
+			var failed *failure
+			if undecoded != nil && undecoded[next] != nil {
+				failed = decodingFailure(undecoded[next])
+			} else {
+				r.values[next], failed = callWithin(ctx, q.Limit, a.f, q.Items[next])
+			}
+			if failed != nil {
+				r.fail(next, failed)
+			}
 		}
 	}
+	for !returns(mapRest) {
+		r.fail(next, failureOf(gofunc.ErrExited))
+		next++
+	}
+	if ctx.Err() != nil {
+		return ctx.Err()
+	}
+
+	scope.Of(ctx).Tally.Add(next, len(r.failed))
+	r.values = r.values[:next]
 	b.Reply, err = r.encode(b.Level >= protocol.LevelCalls)
 	return err
 }
 
 // mapLines calls the function with each line of in, and writes a line with its value or, in a partial result, its failure.
-func (a adapter[In, Out]) mapLines(ctx context.Context, args jobArgs, index int, in io.Reader, out, log io.Writer) error {
+func (a adapter[In, Out]) mapLines(ctx context.Context, args jobArgs, index int, in io.Reader, out, log io.Writer) (err error) {
 	lines := bufio.NewScanner(in)
 	lines.Buffer(nil, maxLine)
-	for lines.Scan() {
-		line, failed := a.mapLine(ctx, args, lines.Bytes())
-		switch {
-		case failed == nil && args.Partial:
-			line = append([]byte{valueMark}, line...)
-		case failed != nil && args.Partial && ctx.Err() == nil:
-			line = failureLine(failed)
-		case failed != nil:
-			return blame(ctx, index, failed, log)
-		}
-		if _, err := out.Write(append(line, '\n')); err != nil {
-			return fmt.Errorf("writing a value: %w", err)
-		}
-		if index >= 0 {
-			index++
+	w := &lineWriter{isPartial: args.Partial, index: index, out: out, log: log}
+	mapRest := func() {
+		for err == nil && lines.Scan() {
+			line, failed := a.mapLine(ctx, args, lines.Bytes())
+			err = w.write(ctx, line, failed)
 		}
 	}
-	return lines.Err()
+	for !returns(mapRest) {
+		err = w.write(ctx, nil, failureOf(gofunc.ErrExited))
+	}
+
+	scope.Of(ctx).Tally.Add(w.runs, w.failures)
+	return cmp.Or(err, lines.Err())
+}
+
+// lineWriter writes the outcomes of a task's items.
+type lineWriter struct {
+	isPartial bool
+	index     int // of the next item; see blame
+	out, log  io.Writer
+
+	runs, failures int
+}
+
+// write writes the line of one item, or returns the error with which that item fails the task.
+func (w *lineWriter) write(ctx context.Context, line []byte, failed *failure) error {
+	w.runs++
+	if failed != nil {
+		w.failures++
+	}
+	switch {
+	case failed == nil && w.isPartial:
+		line = append([]byte{valueMark}, line...)
+	case failed != nil && w.isPartial && ctx.Err() == nil:
+		line = failureLine(failed)
+	case failed != nil:
+		return blame(ctx, w.index, failed, w.log)
+	}
+
+	if w.index >= 0 {
+		w.index++
+	}
+	if _, err := w.out.Write(append(line, '\n')); err != nil {
+		return fmt.Errorf("writing a value: %w", err)
+	}
+	return nil
 }
 
 func (a adapter[In, Out]) mapLine(ctx context.Context, args jobArgs, item []byte) ([]byte, *failure) {

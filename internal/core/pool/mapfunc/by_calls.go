@@ -31,6 +31,15 @@ func (c *chunk[In, Out]) index(i int) int {
 	return c.first + i
 }
 
+// part returns the items that an outcome covers, as a chunk with that outcome.
+func (c *chunk[In, Out]) part(o Outcome[Out]) *chunk[In, Out] {
+	part := &chunk[In, Out]{items: c.items[o.First:][:o.N], first: c.first + o.First, attempt: c.attempt, outcome: o}
+	if c.indexes != nil {
+		part.indexes = c.indexes[o.First:][:o.N]
+	}
+	return part
+}
+
 // caller sends the chunks of one map, and collects those that have been answered.
 type caller[In, Out any] struct {
 	sender  Sender[In, Out]
@@ -147,13 +156,12 @@ func (c *caller[In, Out]) retry(ctx context.Context, failed *chunk[In, Out]) {
 	}
 }
 
-func (c *caller[In, Out]) send(ctx context.Context, part *chunk[In, Out]) {
+func (c *caller[In, Out]) send(ctx context.Context, sent *chunk[In, Out]) {
 	// The end of the session cancels all calls at once.
-	c.sender.Send(context.WithoutCancel(ctx), part.items, part.attempt, func(o Outcome[Out]) {
-		part.outcome = o
+	c.sender.Send(context.WithoutCancel(ctx), sent.items, sent.attempt, func(o Outcome[Out]) {
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		c.answered = append(c.answered, part)
+		c.answered = append(c.answered, sent.part(o))
 		lifetime.Signal(c.changed)
 	})
 }

@@ -191,6 +191,14 @@ var taskName = regexp.MustCompile(`^map task \d+/\d+: `)
 // reasonOf returns why a run has failed, as the error of its job would quote it.
 func reasonOf(r protocol.TaskRun) string { return taskName.ReplaceAllString(r.Failed, "") }
 
+// ErrorOf returns the error of the function in a failed run.
+func ErrorOf(r protocol.TaskRun) string {
+	if item := itemOf(r); item != nil {
+		return item.Text
+	}
+	return cmp.Or(r.Why, reasonOf(r))
+}
+
 // releasedItemError is the form in which releases before 0.2.0 send a run's failed item: as part of
 // its error. blame still writes it for them.
 var releasedItemError = regexp.MustCompile(

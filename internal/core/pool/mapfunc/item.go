@@ -107,6 +107,25 @@ func callSafely[In, Out any](ctx context.Context, f func(context.Context, In) (O
 	return out, nil
 }
 
+// returns calls f, and reports false if f has exited its goroutine instead. One goroutine for a loop over items costs far
+// less than one for each item.
+func returns(f func()) (hasReturned bool) {
+	var panicked any
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		defer func() { panicked = recover() }()
+		f()
+		hasReturned = true
+	}()
+
+	<-done
+	if panicked != nil {
+		panic(panicked)
+	}
+	return hasReturned
+}
+
 // panicLocation names the line that panicked. It must be called during a deferred function.
 func panicLocation() string {
 	const maxDepth = 64

@@ -38,6 +38,9 @@ type Sender[In, Out any] struct {
 	Format value.Format
 	Limit  time.Duration // for each item
 	Remote int           // the slots that the session may borrow
+	// Whole means that a worker maps all items of a call, however long they take. Otherwise it returns the rest after
+	// callTime, and the Sender divides that by the time that the first items took.
+	Whole bool
 
 	fitting atomic.Int64 // the number of items that are expected to fit in a call, or 0
 }
@@ -58,39 +61,90 @@ type Attempt struct {
 	Avoid  []peer.ID // their nodes
 }
 
-// Outcome is what has become of some items.
+// Outcome is what has become of some consecutive items.
 type Outcome[Out any] struct {
-	Values []Out          // the zero value for a failed item
-	Failed api.ItemErrors // in order, with indexes into Values
-	Err    error          // if set, the other fields are not
+	First, N int            // the items, among those of one Send
+	Values   []Out          // the zero value for a failed item
+	Failed   api.ItemErrors // in order, with indexes into Values
+	Err      error          // if set, Values and Failed are not
 }
 
-// Send sends at least one item, in as many calls as they need, and passes their outcome to done. It blocks while the
-// session's queue is full. Canceling ctx cancels the calls.
+// Send sends at least one item, in as many calls as they need, and passes the outcome of each to done. Together the outcomes
+// cover every item once, in any order, and done may be called concurrently. Send blocks while the session's queue is full.
+// Canceling ctx cancels the calls.
 func (s *Sender[In, Out]) Send(ctx context.Context, items []In, a Attempt, done func(Outcome[Out])) {
 	parent := scope.Of(ctx)
 	header := protocol.CallHeader{Failed: a.Failed, Origin: scope.Origin(ctx), Held: parent.Held, Priority: parent.Priority}
-	g := &gathering[Out]{total: len(items), missing: len(items), done: done}
+	job := &sending[In, Out]{Sender: s, items: items, request: calls.Request{Header: header, Avoid: a.Avoid}, done: done}
 	for first := 0; first < len(items); {
-		body, n, err := s.encodeSome(items[first:])
-		from := first
-		first += n
-		if err != nil {
-			g.add(from, n, Outcome[Out]{Values: make([]Out, n), Failed: api.ItemErrors{unsent(0, err)}})
-			continue
+		p := job.encode(first, len(items)-first)
+		job.call(ctx, p, false)
+		first += p.n
+	}
+}
+
+// sending is one call of Send.
+type sending[In, Out any] struct {
+	*Sender[In, Out]
+	items   []In
+	request calls.Request // without a body
+	done    func(Outcome[Out])
+}
+
+// piece is the call for some of the items.
+type piece struct {
+	first, n int
+	body     []byte
+	err      error // why its only item cannot be sent
+}
+
+// encode returns a piece that begins with an item, and has as many as fit, up to a limit.
+func (s *sending[In, Out]) encode(first, limit int) (p piece) {
+	p.first = first
+	p.body, p.n, p.err = s.encodeSome(s.items[first : first+limit])
+	return p
+}
+
+func (s *sending[In, Out]) call(ctx context.Context, p piece, continues bool) {
+	if p.err != nil {
+		s.done(Outcome[Out]{First: p.first, N: 1, Values: make([]Out, 1), Failed: api.ItemErrors{unsent(0, p.err)}})
+		return
+	}
+
+	r := s.request
+	r.Body, r.Continues = p.body, continues
+	r.Header.MayCut = p.n > 1 && !s.Whole
+	preferred, used := value.Notations(p.body)
+	first, n := p.first, p.n // so that the reply does not keep the body in memory
+	s.Client.Call(ctx, r, func(reply []byte, err error) {
+		o := Outcome[Out]{Err: err}
+		if err == nil {
+			o = decodeReply[Out](s.Format, reply, n)
+		}
+		if errors.Is(o.Err, errRefused) && used != preferred {
+			o.Err = fmt.Errorf("%w; a node of an earlier release cannot receive these items of type %s", o.Err, reflect.TypeFor[In]())
 		}
 
-		preferred, used := value.Notations(body)
-		s.Client.Call(ctx, calls.Request{Body: body, Header: header, Avoid: a.Avoid}, func(reply []byte, err error) {
-			o := Outcome[Out]{Err: err}
-			if err == nil {
-				o = decodeReply[Out](s.Format, reply, n)
-			}
-			if errors.Is(o.Err, errRefused) && used != preferred {
-				o.Err = fmt.Errorf("%w; a node of an earlier release cannot receive these items of type %s", o.Err, reflect.TypeFor[In]())
-			}
-			g.add(from, n, o)
-		})
+		o.First, o.N = first, cmp.Or(len(o.Values), n)
+		s.done(o)
+		if o.N < n {
+			s.sendRest(ctx, first+o.N, first+n, o.N)
+		}
+	})
+}
+
+// sendRest sends the items from first to end, which a worker has left out after it had mapped some. Each call gets half as
+// many, so that it probably ends in time. But the first items may have been slow ones, so the number of calls is bounded.
+func (s *sending[In, Out]) sendRest(ctx context.Context, first, end, mapped int) {
+	size := max(mapped/2, 1+(end-first-1)/callsPerWorker)
+	var pieces []piece
+	for first < end {
+		p := s.encode(first, min(size, end-first))
+		pieces = append(pieces, p)
+		first += p.n
+	}
+	for _, p := range slices.Backward(pieces) { // each goes to the front of the queue
+		s.call(ctx, p, true)
 	}
 }
 
@@ -122,46 +176,45 @@ func TooLarge[In any](size int) error {
 	return fmt.Errorf("an item of type %s has %d bytes, at most %d; pass it with call.Put", reflect.TypeFor[In](), size, protocol.MaxCall)
 }
 
-// gathering joins the outcomes of the calls of one Send.
-type gathering[Out any] struct {
-	total int
-	done  func(Outcome[Out])
+// Gather returns a function for Send that joins the outcomes of n items, and passes the whole to done.
+func Gather[Out any](n int, done func(Outcome[Out])) func(Outcome[Out]) {
+	g := &gathering[Out]{sum: Outcome[Out]{N: n}, missing: n}
+	return func(o Outcome[Out]) {
+		if o.N == n {
+			done(o)
+		} else if sum, isLast := g.add(o); isLast {
+			done(sum)
+		}
+	}
+}
 
+type gathering[Out any] struct {
 	mu      sync.Mutex
 	missing int
 	sum     Outcome[Out]
 }
 
-// add adds the outcome of n items.
-func (g *gathering[Out]) add(first, n int, o Outcome[Out]) {
-	if n < g.total {
-		var isLast bool
-		if o, isLast = g.join(first, n, o); !isLast {
-			return
-		}
-	}
-	slices.SortFunc(o.Failed, byIndex)
-	g.done(o)
-}
-
-func (g *gathering[Out]) join(first, n int, o Outcome[Out]) (sum Outcome[Out], isLast bool) {
+func (g *gathering[Out]) add(o Outcome[Out]) (sum Outcome[Out], isLast bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.sum.Values == nil {
-		g.sum.Values = make([]Out, g.total)
+		g.sum.Values = make([]Out, g.sum.N)
 	}
-	copy(g.sum.Values[first:], o.Values)
+	copy(g.sum.Values[o.First:], o.Values)
 	for _, f := range o.Failed {
-		f.Index += first
+		f.Index += o.First
 		g.sum.Failed = append(g.sum.Failed, f)
 	}
 	g.sum.Err = cmp.Or(g.sum.Err, o.Err)
-	g.missing -= n
+	if g.missing -= o.N; g.missing > 0 {
+		return sum, false
+	}
 
 	if g.sum.Err != nil {
-		return Outcome[Out]{Err: g.sum.Err}, g.missing == 0
+		return Outcome[Out]{N: g.sum.N, Err: g.sum.Err}, true
 	}
-	return g.sum, g.missing == 0
+	slices.SortFunc(g.sum.Failed, byIndex)
+	return g.sum, true
 }
 
 func byIndex(a, b *api.ItemError) int { return cmp.Compare(a.Index, b.Index) }

@@ -27,7 +27,8 @@ type batchItems[In any] struct {
 	Items []In
 }
 
-// batchValues are the results of a call, one per item. A failed item has the zero value.
+// batchValues are the results of a call, one per item or, with protocol.CallHeader.MayCut, per item that was begun.
+// A failed item has the zero value.
 type batchValues[Out any] struct {
 	_      struct{} `cbor:",toarray"`
 	Values []Out
@@ -128,7 +129,7 @@ var (
 	errReply   = errors.New("the function must be made from the same types")
 )
 
-// decodeReply returns the outcome of a call of n items, which was made in the format f.
+// decodeReply returns the outcome of a call of n items, which was made in the format f. It may cover only the first ones.
 func decodeReply[Out any](f value.Format, data []byte, n int) (o Outcome[Out]) {
 	var v batchValues[Out]
 	var final []int
@@ -139,13 +140,13 @@ func decodeReply[Out any](f value.Format, data []byte, n int) (o Outcome[Out]) {
 		v, o.Err = value.Decode[batchValues[Out]](f, data)
 	}
 
-	isOutside := func(x batchFailure) bool { return x.Index < 0 || x.Index >= n }
+	isOutside := func(x batchFailure) bool { return x.Index < 0 || x.Index >= len(v.Values) }
 	switch {
 	case o.Err != nil:
 		return Outcome[Out]{Err: fmt.Errorf("decoding the values: %w; %w", o.Err, errReply)}
 	case v.Error != "":
 		return Outcome[Out]{Err: cause.Reword(errRefused, v.Error)}
-	case len(v.Values) != n || slices.ContainsFunc(v.Failed, isOutside):
+	case len(v.Values) == 0 || len(v.Values) > n || slices.ContainsFunc(v.Failed, isOutside):
 		return Outcome[Out]{Err: fmt.Errorf("got %d values for %d items; %w", len(v.Values), n, errReply)}
 	}
 

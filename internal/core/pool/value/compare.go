@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"google.golang.org/protobuf/proto"
 )
 
 // compare returns an error that says where a decoded copy differs from the value. Both are pointers.
@@ -78,6 +80,9 @@ func (c *comparer) values(a, b reflect.Value) *difference {
 		if a.Type().ConvertibleTo(timeType) {
 			return differenceUnless(timeOf(a).Equal(timeOf(b)), a)
 		}
+		if isMessage(a.Type()) {
+			return messages(a, b)
+		}
 		return c.structs(a, b)
 	}
 	return differenceUnless(a.Equal(b), a)
@@ -89,7 +94,7 @@ func (c *comparer) trusts(v reflect.Value) bool {
 	if !c.format.Loose || !encodesItself(v.Type(), c.format.First) {
 		return false
 	}
-	return c.format.First == CBOR || !losesBytes(v)
+	return c.format.First != JSON || !losesBytes(v)
 }
 
 var timeType = reflect.TypeFor[time.Time]()
@@ -217,7 +222,7 @@ func (c *comparer) structs(a, b reflect.Value) *difference {
 	t := a.Type()
 	for i := range t.NumField() {
 		f := t.Field(i)
-		if isLeftOut(f) || !f.IsExported() && isGenerated(t) {
+		if isLeftOut(f) {
 			continue
 		}
 		d := c.values(readable(a.Field(i)), readable(b.Field(i)))
@@ -233,9 +238,25 @@ func (c *comparer) structs(a, b reflect.Value) *difference {
 	return nil
 }
 
-// isGenerated reports whether t is a protocol buffer, whose unexported fields are caches that its user cannot tag.
-func isGenerated(t reflect.Type) bool {
-	return reflect.PointerTo(t).Implements(reflect.TypeFor[interface{ ProtoMessage() }]())
+// isMessage reports whether a struct is a protocol buffer. One that only embeds a message may have other fields too.
+func isMessage(t reflect.Type) bool {
+	if !reflect.PointerTo(t).Implements(reflect.TypeFor[proto.Message]()) {
+		return false
+	}
+	for f := range t.Fields() {
+		if f.Anonymous {
+			return false
+		}
+	}
+	return true
+}
+
+// messages compares protocol buffers. Only their library knows which of their unexported fields are data, and which caches.
+func messages(a, b reflect.Value) *difference {
+	if proto.Equal(a.Addr().Interface().(proto.Message), b.Addr().Interface().(proto.Message)) {
+		return nil
+	}
+	return &difference{in: a.Type(), advice: "; send the bytes from proto.Marshal instead"}
 }
 
 // readable lifts the restriction on reading an unexported field.

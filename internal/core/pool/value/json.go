@@ -5,6 +5,7 @@ import (
 	"encoding"
 	"encoding/json"
 	"reflect"
+	"slices"
 	"strings"
 	"sync"
 	"unicode/utf8"
@@ -84,10 +85,7 @@ func isInJSON(f reflect.StructField) bool {
 func losesBytes(v reflect.Value) bool { return textSearch{}.finds(v) }
 
 // textSearch looks for invalid UTF-8.
-type textSearch struct {
-	depth    int
-	inMethod bool // the value is a part of one that has a method such as MarshalJSON
-}
+type textSearch struct{ depth int }
 
 func (s textSearch) finds(v reflect.Value) bool {
 	if !v.IsValid() {
@@ -100,7 +98,7 @@ func (s textSearch) finds(v reflect.Value) bool {
 	if !traits.text {
 		return false
 	}
-	if !traits.marshals || s.inMethod || !v.CanInterface() {
+	if !traits.marshals || !v.CanInterface() {
 		return s.findsInParts(v)
 	}
 
@@ -113,9 +111,8 @@ func (s textSearch) finds(v reflect.Value) bool {
 		text, err := m.MarshalText()
 		return err != nil || !utf8.Valid(text)
 	}
-	// The method may pass the invalid string to encoding/json, or write it safely, as a CID does.
-	s.inMethod = true
-	return s.findsInParts(v) && decodesToReplacement(receiver)
+	// The method may pass an invalid string to encoding/json, or write it safely, as a CID does.
+	return decodesToReplacement(receiver)
 }
 
 func (s textSearch) findsInParts(v reflect.Value) bool {
@@ -149,15 +146,6 @@ func (s textSearch) findsInParts(v reflect.Value) bool {
 var jsonFields sync.Map // reflect.Type -> []int
 
 func (s textSearch) findsInFields(v reflect.Value) bool {
-	if s.inMethod {
-		for f, field := range v.Fields() {
-			// Unexported pointers and maps may lead to state that other goroutines change.
-			if (f.IsExported() || f.Anonymous || field.Kind() == reflect.String) && s.finds(field) {
-				return true
-			}
-		}
-		return false
-	}
 	for _, i := range fieldsInJSON(v.Type()) {
 		if s.finds(v.Field(i)) {
 			return true
@@ -186,6 +174,11 @@ func decodesToReplacement(v any) bool {
 	if err != nil {
 		return true
 	}
+	mayBeOne := func(b byte) bool { return b == '\\' || b >= utf8.RuneSelf }
+	if !slices.ContainsFunc(data, mayBeOne) {
+		return false
+	}
+
 	d := json.NewDecoder(bytes.NewReader(data))
 	d.UseNumber()
 	for {

@@ -27,6 +27,12 @@ type viaJSON struct{ Name string }
 func (v viaJSON) MarshalJSON() ([]byte, error)     { return json.Marshal(v.Name) }
 func (v *viaJSON) UnmarshalJSON(data []byte) error { return json.Unmarshal(data, &v.Name) }
 
+// viaPointer does so with a string that reflection would find only behind an unexported pointer.
+type viaPointer struct{ name *string }
+
+func (v viaPointer) MarshalJSON() ([]byte, error)     { return json.Marshal(v.name) }
+func (v *viaPointer) UnmarshalJSON(data []byte) error { return json.Unmarshal(data, &v.name) }
+
 // digest writes its bytes safely, and cannot be decoded.
 type digest string
 
@@ -71,6 +77,27 @@ func TestStringsArriveUnchanged(t *testing.T) {
 	}
 }
 
+func TestNestedMapsArriveBesideWhatJSONChanges(t *testing.T) {
+	nested := map[string]any{"user": map[string]any{"name": "a", "tags": []any{map[string]any{"n": 1.5}}}}
+	type hook struct {
+		Body json.RawMessage
+		Name string
+		Meta map[string]any
+	}
+	arrives(t, hook{Body: []byte("1"), Name: latin1, Meta: nested})
+
+	spaced := hook{Body: []byte(`{"a": 1}`), Meta: nested}
+	for _, f := range []Format{Exact, {First: CBOR}} {
+		data, err := Marshal(f, spaced)
+		if first, used := Notations(data); err != nil || first != f.First || used == first {
+			t.Fatalf("%+v: notations %d and %d, %v", f, first, used, err)
+		}
+		if got, err := Unmarshal[hook](f, data); err != nil || !reflect.DeepEqual(got, spaced) {
+			t.Errorf("%+v: got %#v, %v", f, got, err)
+		}
+	}
+}
+
 func TestEncodeText(t *testing.T) {
 	cycle := &family{}
 	cycle.Parent, cycle.Child = cycle, cycle
@@ -93,6 +120,7 @@ func TestEncodeText(t *testing.T) {
 		}
 		for _, v := range []any{
 			latin1, unreadable{Text: latin1}, map[digest]int{latin1: 1}, viaText{[]byte(latin1)}, &viaJSON{latin1},
+			viaPointer{new(latin1)},
 		} {
 			if got, err := EncodeText(loose, v); err == nil {
 				t.Errorf("%#v is written as %s", v, got)

@@ -58,7 +58,7 @@ func (n Notation) numbersIn(data []byte) map[string]bool {
 		d.UseNumber()
 		_ = d.Decode(&generic)
 	} else {
-		_ = modes.loose.Unmarshal(data, &generic)
+		_ = decodeModes[OfPool].Unmarshal(data, &generic)
 	}
 
 	numbers := map[string]bool{}

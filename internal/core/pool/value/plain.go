@@ -79,10 +79,12 @@ func methodsOf[M, U any]() methods { return methods{reflect.TypeFor[M](), reflec
 var (
 	binaryMethods = methodsOf[encoding.BinaryMarshaler, encoding.BinaryUnmarshaler]()
 	textMethods   = methodsOf[encoding.TextMarshaler, encoding.TextUnmarshaler]()
+	cborMethods   = []methods{methodsOf[cbor.Marshaler, cbor.Unmarshaler](), binaryMethods, textMethods}
 	// methodsIn lists those that each notation uses, the preferred first.
 	methodsIn = [...][]methods{
-		JSON: {methodsOf[json.Marshaler, json.Unmarshaler](), textMethods},
-		CBOR: {methodsOf[cbor.Marshaler, cbor.Unmarshaler](), binaryMethods, textMethods},
+		JSON:       {methodsOf[json.Marshaler, json.Unmarshaler](), textMethods},
+		CBOR:       cborMethods,
+		objectCBOR: cborMethods,
 	}
 )
 

@@ -7,6 +7,7 @@
 // Equal means deeply equal, including unexported fields, with these exceptions:
 //
 //   - A type that encodes itself and has a method Equal or Cmp, such as time.Time, decides for itself.
+//   - Protocol buffers are compared with proto.Equal.
 //   - Nil and empty slices and maps are alike, and so are all NaNs.
 //   - A field with the tag json:"-" is left out on purpose.
 //
@@ -33,6 +34,8 @@ type Notation uint8
 const (
 	JSON Notation = iota
 	CBOR
+	// objectCBOR is CBOR in which a map in an interface is a map[string]any, as in JSON. It is never a format's first.
+	objectCBOR
 )
 
 func (n Notation) other() Notation { return 1 - n }
@@ -53,11 +56,14 @@ var (
 	OfPool = Format{First: CBOR, Loose: true} // package pool
 )
 
-// otherMark precedes a value that is not in its format's first notation. It is neither JSON nor CBOR, so an earlier
-// release fails on such a value.
+// A mark precedes a value that is not in its format's first notation. No mark is JSON or CBOR, so an earlier release
+// fails on such a value.
 const otherMark = 0xff
 
-// Marshal encodes v. If the format's first notation would change it, Marshal marks and uses the other one.
+// objectMarks are the marks of objectCBOR, by the format's first notation.
+var objectMarks = [...]byte{JSON: 0xfe, CBOR: 0xfd}
+
+// Marshal encodes v. If the format's first notation would change it, Marshal marks and uses another one.
 func Marshal[T any](f Format, v T) ([]byte, error) {
 	data, err := Encode(f, v)
 	if err == nil {
@@ -66,11 +72,32 @@ func Marshal[T any](f Format, v T) ([]byte, error) {
 	if data, otherErr := Encode(Format{First: f.First.other()}, v); otherErr == nil {
 		return append([]byte{otherMark}, data...), nil
 	}
+	if data, otherErr := Encode(Format{First: objectCBOR}, v); otherErr == nil {
+		return append([]byte{objectMarks[f.First]}, data...), nil
+	}
 	return nil, err
+}
+
+// cutMark returns the notation of a result of Marshal, and the encoded value.
+func cutMark(first Notation, data []byte) (used Notation, rest []byte) {
+	switch {
+	case len(data) == 0:
+	case data[0] == otherMark:
+		return first.other(), data[1:]
+	case data[0] == objectMarks[first]:
+		return objectCBOR, data[1:]
+	}
+	return first, data
 }
 
 // Notations returns the first notation of the format with which Marshal has encoded a struct, and the one that it has used.
 func Notations(data []byte) (first, used Notation) {
+	for _, first := range []Notation{JSON, CBOR} {
+		if used, _ := cutMark(first, data); used == objectCBOR {
+			return first, used
+		}
+	}
+
 	rest, isOther := bytes.CutPrefix(data, []byte{otherMark})
 	used = CBOR
 	if len(rest) > 0 && rest[0] == '{' {
@@ -84,9 +111,7 @@ func Notations(data []byte) (first, used Notation) {
 
 // Unmarshal decodes the result of Marshal.
 func Unmarshal[T any](f Format, data []byte) (T, error) {
-	if len(data) > 0 && data[0] == otherMark {
-		return Decode[T](Format{First: f.First.other(), Loose: f.Loose}, data[1:])
-	}
+	f.First, data = cutMark(f.First, data)
 	return Decode[T](f, data)
 }
 
@@ -103,7 +128,7 @@ func Encode[T any](f Format, v T) (data []byte, err error) {
 	}()
 
 	plain := isPlain(t)
-	if !plain && f.First == CBOR && isTooDeep(reflect.ValueOf(&v), 0) { // that encoder would follow a cycle for ever
+	if !plain && f.First != JSON && isTooDeep(reflect.ValueOf(&v), 0) { // that encoder would follow a cycle for ever
 		return nil, errors.New("it contains itself, or is nested too deeply")
 	}
 	if data, err = f.First.encode(&v); err != nil {
@@ -151,7 +176,7 @@ func (n Notation) encode(v any) ([]byte, error) {
 	if n == JSON {
 		return json.Marshal(v)
 	}
-	return modes.encode.Marshal(v)
+	return encodeMode.Marshal(v)
 }
 
 func (f Format) decode(data []byte, v any) (err error) {
@@ -162,10 +187,8 @@ func (f Format) decode(data []byte, v any) (err error) {
 	}()
 
 	switch {
-	case f.First == CBOR && f.Loose:
-		return modes.loose.Unmarshal(data, v)
-	case f.First == CBOR:
-		return modes.strict.Unmarshal(data, v)
+	case f.First != JSON:
+		return decodeModes[f].Unmarshal(data, v)
 	case f.Loose:
 		return json.Unmarshal(data, v)
 	}
@@ -186,27 +209,38 @@ const maxDepth = 1000
 // maxSteps bounds a walk through a value. One level may take three steps: an interface, a pointer and a struct.
 const maxSteps = 3 * maxDepth
 
-// modes holds matching CBOR modes.
-var modes = func() (out struct {
-	encode        cbor.EncMode
-	loose, strict cbor.DecMode
-}) {
-	var errs [3]error
-	out.encode, errs[0] = cbor.EncOptions{
+// The modes of CBOR match each other.
+var (
+	encodeMode = must(cbor.EncOptions{
 		Time: cbor.TimeRFC3339Nano, TimeTag: cbor.EncTagRequired, TextMarshaler: cbor.TextMarshalerTextString,
-	}.EncMode()
-	options := cbor.DecOptions{
-		UTF8: cbor.UTF8DecodeInvalid, MaxArrayElements: math.MaxInt32, MaxMapPairs: math.MaxInt32, MaxNestedLevels: maxDepth,
-		TextUnmarshaler: cbor.TextUnmarshalerTextString,
+	}.EncMode())
+	decodeModes = newDecodeModes()
+)
+
+func newDecodeModes() map[Format]cbor.DecMode {
+	modes := map[Format]cbor.DecMode{}
+	for _, f := range []Format{{CBOR, false}, {CBOR, true}, {objectCBOR, false}, {objectCBOR, true}} {
+		options := cbor.DecOptions{
+			UTF8: cbor.UTF8DecodeInvalid, MaxArrayElements: math.MaxInt32, MaxMapPairs: math.MaxInt32, MaxNestedLevels: maxDepth,
+			TextUnmarshaler: cbor.TextUnmarshalerTextString,
+		}
+		if !f.Loose {
+			options.ExtraReturnErrors = cbor.ExtraDecErrorUnknownField
+		}
+		if f.First == objectCBOR {
+			options.DefaultMapType = reflect.TypeFor[map[string]any]()
+		}
+		modes[f] = must(options.DecMode())
 	}
-	out.loose, errs[1] = options.DecMode()
-	options.ExtraReturnErrors = cbor.ExtraDecErrorUnknownField
-	out.strict, errs[2] = options.DecMode()
-	if err := errors.Join(errs[:]...); err != nil {
+	return modes
+}
+
+func must[Mode any](mode Mode, err error) Mode {
+	if err != nil {
 		panic(err) // the options are constants
 	}
-	return out
-}()
+	return mode
+}
 
 // Raw holds a part of a value without decoding it.
 type Raw []byte

@@ -3,6 +3,9 @@ package value
 import (
 	"bytes"
 	"encoding/json"
+	"errors"
+	"math"
+	"reflect"
 	"strings"
 	"testing"
 	"time"
@@ -136,6 +139,33 @@ func TestNarrowerReceiverRoundsNothing(t *testing.T) {
 			if (err == nil) != fits || fits && int(got[0].X) != x {
 				t.Errorf("notation %d: %d arrives as %v, %v", f.First, x, got, err)
 			}
+		}
+	}
+}
+
+func TestShow(t *testing.T) {
+	type hook struct {
+		Body  json.RawMessage
+		Name  string
+		Rates map[inner][]float64
+		Meta  map[string]any
+	}
+	odd := hook{[]byte(`{"a": 1}`), "caf\xe9", map[inner][]float64{{"k"}: {math.NaN(), 2}}, map[string]any{"m": map[string]any{"n": nil}}}
+	for want, v := range map[string]hook{
+		`{"Body":"MQ==","Name":"n","Rates":null,"Meta":null}`:                                                {Body: []byte("1"), Name: "n"},
+		`{"Body":{"a":1},"Name":"caf\ufffd","Rates":{"{\"Name\":\"k\"}":["NaN",2]},"Meta":{"m":{"n":null}}}`: odd,
+	} {
+		data, err := Marshal(Exact, v)
+		if err != nil {
+			t.Fatal(err)
+		}
+		text, err := Show(data)
+		var got, wanted map[string]any
+		if err := errors.Join(err, json.Unmarshal(text, &got), json.Unmarshal([]byte(want), &wanted)); err != nil {
+			t.Fatal(err)
+		}
+		if !reflect.DeepEqual(got, wanted) {
+			t.Errorf("got %s, want %s", text, want)
 		}
 	}
 }

@@ -1,7 +1,8 @@
 // Package crash tells a restarted node whether its process had crashed, and what it was running then.
 //
 // The evidence is two files in the node's directory: the Go runtime's report of a fatal error, and a table of the
-// work in the process. A kill, a power cut or a clean stop leaves no report, and so no evidence.
+// work in the process. A clean stop leaves neither. After os.Exit, a kill or a power cut there is only the table, which
+// counts against the functions of the host program alone.
 //
 // The runtime writes to only one file, so the nodes of a process share both files through hard links. All functions
 // are safe for concurrent use.
@@ -37,6 +38,7 @@ type Run struct {
 	Job    protocol.CID    `cbor:"2,keyasint,omitzero"`
 	Task   protocol.Key    `cbor:"3,keyasint"`
 	Inputs protocol.Digest `cbor:"4,keyasint"`
+	IsFunc bool            `cbor:"5,keyasint,omitempty"` // it calls a function of the host program
 }
 
 // Evidence describes a crash.
@@ -54,8 +56,11 @@ func Collect(dir string, node peer.ID) (*Evidence, error) {
 		return nil, fmt.Errorf("reading the evidence of a crash: %w", err)
 	}
 	wasStopped := bytes.HasPrefix(report, []byte("SIGQUIT")) // a user has asked for the stacks
-	if len(report) == 0 || wasStopped {
+	if wasStopped {
 		return nil, nil
+	}
+	if len(report) == 0 {
+		return unexplained(decodeRows(rows), node), nil
 	}
 
 	_ = os.WriteFile(filepath.Join(dir, ReportFile), report, 0o600) // the crash counts on a full disk too
@@ -70,6 +75,15 @@ func Collect(dir string, node peer.ID) (*Evidence, error) {
 		}
 	}
 	return e, nil
+}
+
+// unexplained returns the evidence of a process that has ended without a report, or nil.
+func unexplained(all []Run, node peer.ID) *Evidence {
+	own := slices.DeleteFunc(all, func(r Run) bool { return r.Node != node || !r.IsFunc })
+	if len(own) == 0 {
+		return nil
+	}
+	return &Evidence{Runs: own, Crash: protocol.CrashUnexplained}
 }
 
 func ignoreMissing(err error) error {

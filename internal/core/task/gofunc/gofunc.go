@@ -26,6 +26,9 @@ const abandonAfter = 5 * time.Second
 // ErrAbandoned is the error of a task whose function was abandoned.
 var ErrAbandoned = errors.New("the function kept running after its context was canceled")
 
+// ErrExited is the error of a function that has called runtime.Goexit, as t.Fatal does.
+var ErrExited = errors.New("the function exited its goroutine instead of returning")
+
 // Func is a function with the streams of a program.
 type Func = func(ctx context.Context, in io.Reader, out, log io.Writer) error
 
@@ -71,7 +74,7 @@ func (s *Caller) Call(ctx context.Context, name string, f Func, in io.Reader, ou
 func (s *Caller) Run(ctx context.Context, name string, grace time.Duration, f func() error) error {
 	done := make(chan error, 1)
 	go func() {
-		err := errors.New("the function exited its goroutine instead of returning")
+		err := ErrExited
 		defer func() { done <- err }()
 		err = f()
 	}()

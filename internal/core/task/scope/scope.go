@@ -5,7 +5,9 @@
 package scope
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"io"
 	"slices"
 	"sync"
@@ -21,6 +23,7 @@ import (
 type Scope struct {
 	Name    string       // of the function
 	Job     protocol.CID // of the task; undefined in a call
+	Item    *int         // the task's index, if its job has a task for each item
 	Attempt int          // from 1
 	// Depth and Family are those of the run's subtasks; see protocol.Engage. Held is what the run and its ancestors
 	// keep while they wait.
@@ -31,31 +34,25 @@ type Scope struct {
 	Priority int
 
 	Lender    *Lender
+	Tally     *Tally
 	Abandoned *gofunc.Caller // tracks the goroutines that ignore their context
 	// These are nil in a call.
 	Log    io.Writer
 	Report func(protocol.Progress)
 
-	children *children
+	nearestJob protocol.CID // Job, or else the job above the call
+	children   *children
 }
 
 type key struct{}
 
-// With returns the context of a run that was asked for by origin. It sets s.Depth. The caller must call end with
-// the function's error when that has returned.
-func With(ctx context.Context, s Scope, origin protocol.Origin) (_ context.Context, end func(error)) {
+// With returns the context of a run that was asked for by origin. It sets s.Depth. The caller must call end when
+// the function has returned.
+func With(ctx context.Context, s Scope, origin protocol.Origin) (_ context.Context, end func()) {
 	s.Depth = min(origin.Depth+1, protocol.MaxDepth)
 	s.children = &children{}
-	end = func(err error) {
-		switch {
-		case ctx.Err() != nil:
-			s.children.end(&Orphans{})
-		case err != nil && s.Job.Defined():
-			s.children.end(&Orphans{Parent: s.Job})
-		default:
-			s.children.end(nil)
-		}
-	}
+	s.nearestJob = cmp.Or(s.Job, origin.Parent)
+	end = func() { s.children.end(errors.Is(context.Cause(ctx), ErrCanceled)) }
 
 	traced := ctx
 	if origin.TraceParent != "" {
@@ -83,7 +80,8 @@ const (
 func Origin(ctx context.Context) protocol.Origin {
 	carrier := propagation.MapCarrier{}
 	propagation.TraceContext{}.Inject(ctx, carrier)
-	origin := protocol.Origin{Depth: Of(ctx).Depth, TraceParent: carrier[traceParent]}
+	run := Of(ctx)
+	origin := protocol.Origin{Depth: run.Depth, Parent: run.nearestJob, TraceParent: carrier[traceParent]}
 	if state := carrier[traceState]; len(state) <= protocol.MaxTrace { // the standard lets a vendor drop a long one
 		origin.TraceState = state
 	}

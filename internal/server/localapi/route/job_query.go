@@ -21,12 +21,13 @@ type JobQuery struct {
 	Since       string `url:"since"` // RFC 3339
 	SkipActors  bool   `url:"skip_actors"`
 	SkipBacklog bool   `url:"skip_backlog"`
+	Calls       bool   `url:"calls"`
 }
 
 // EncodeJobQuery returns the request for a query.
 func EncodeJobQuery(q api.JobQuery) JobQuery {
 	out := JobQuery{
-		N: q.Limit, AllOpen: q.AllOpen, SkipActors: !q.CheckActors, SkipBacklog: q.SkipBacklog,
+		N: q.Limit, AllOpen: q.AllOpen, SkipActors: !q.CheckActors, SkipBacklog: q.SkipBacklog, Calls: q.DescribeCalls,
 		Name: q.Name, Submitter: q.Submitter.String(), Person: q.Person, States: strings.Join(q.States, ","),
 	}
 	if !q.Since.IsZero() {
@@ -38,7 +39,7 @@ func EncodeJobQuery(q api.JobQuery) JobQuery {
 // Decode reverses EncodeJobQuery. It fails with api.ErrInput.
 func (q JobQuery) Decode() (out api.JobQuery, err error) {
 	out = api.JobQuery{
-		Limit: q.N, AllOpen: q.AllOpen, CheckActors: !q.SkipActors, SkipBacklog: q.SkipBacklog,
+		Limit: q.N, AllOpen: q.AllOpen, CheckActors: !q.SkipActors, SkipBacklog: q.SkipBacklog, DescribeCalls: q.Calls,
 		Name: q.Name, Person: q.Person,
 	}
 	if q.States != "" {
