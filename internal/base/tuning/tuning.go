@@ -8,6 +8,8 @@ package tuning
 type Limits struct {
 	// Window is how many jobs of one queue a node keeps in memory.
 	Window int
+	// Majority is that of node.Config.
+	Majority bool
 }
 
 // Holder has the Limits of a configuration. A public type embeds it under an unexported name, and so gains no exported
