@@ -1,110 +1,106 @@
-// Command webservice hands slow work to a mesh. Run it on three machines. The first prints the command for the others.
+// Command webservice accepts events over HTTP and delivers them to a webhook, even if that is down for days. Run it on
+// three machines. The first prints the token for the others.
 //
-//	curl -d 'some text' localhost:8080/reports/order-17    # answers at once, with the report's path
-//	curl other-machine:8080/reports/ID                     # any machine has the report, even if the first has died
+//	webservice -dir DIR -webhook URL [-join TOKEN]
+//
+//	curl -d 'paid' localhost:8080/events/order-17    # answers at once, with the delivery's path
+//	curl other-machine:8080/deliveries/ID            # any machine knows the outcome, even if the first has died
+//	curl localhost:8080/failures
+//	curl -X POST localhost:8080/deliveries/ID/retry
+//	curl localhost:8080/metrics
+//
+// The routes have no authentication, so serve them only to a network that you trust.
 package main
 
 import (
 	"context"
 	"errors"
+	"flag"
 	"fmt"
-	"io"
 	"log"
+	"net"
 	"net/http"
 	"os"
 	"os/signal"
-	"strings"
 	"syscall"
 	"time"
 
 	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/node/call"
+	"github.com/meshnode/meshnode/node/lite"
 )
 
-const maxText = 1 << 20
-
-// Report is the result of the slow work.
-type Report struct{ Words int }
-
-var analyze = call.Define("analyze@1", func(ctx context.Context, text string) (Report, error) {
-	if text == "" {
-		return Report{}, call.Permanent(errors.New("the text is empty"))
-	}
-	select {
-	case <-time.After(2 * time.Second):
-		return Report{Words: len(strings.Fields(text))}, nil
-	case <-ctx.Done():
-		return Report{}, ctx.Err()
-	}
-})
-
-func routes(n *node.Node) http.Handler {
-	mux := http.NewServeMux()
-	mux.HandleFunc("POST /reports/{order}", func(w http.ResponseWriter, r *http.Request) {
-		text, err := io.ReadAll(http.MaxBytesReader(w, r.Body, maxText))
-		if err != nil {
-			http.Error(w, err.Error(), http.StatusBadRequest)
-			return
-		}
-		job, err := analyze.Submit(r.Context(), n, string(text), call.Key(r.PathValue("order")), call.Tries(10))
-		if err != nil { // the key makes it safe for the client to try again, here or elsewhere
-			http.Error(w, err.Error(), statusOf(err))
-			return
-		}
-		w.WriteHeader(http.StatusAccepted)
-		fmt.Fprintf(w, "/reports/%s\n", job.ID)
-	})
-	mux.HandleFunc("GET /reports/{id}", func(w http.ResponseWriter, r *http.Request) {
-		report, err := analyze.Job(n, r.PathValue("id")).Wait(r.Context())
-		if err != nil {
-			http.Error(w, err.Error(), statusOf(err))
-			return
-		}
-		fmt.Fprintf(w, "%d words\n", report.Words)
-	})
-	return mux
-}
-
-func statusOf(err error) int {
-	switch {
-	case errors.Is(err, node.ErrUnknownJob):
-		return http.StatusNotFound
-	case errors.Is(err, node.ErrInput):
-		return http.StatusBadRequest
-	case errors.Is(err, node.ErrJobFailed):
-		return http.StatusUnprocessableEntity
-	}
-	return http.StatusServiceUnavailable
-}
+// gracePeriod bounds a graceful stop. Keep it below the time after which the supervisor kills the process.
+const gracePeriod = 25 * time.Second
 
 func main() {
-	if len(os.Args) < 3 || len(os.Args) > 4 {
-		log.Fatal("usage: webservice FOLDER HOST:PORT [TOKEN]")
+	var cfg lite.Config
+	flag.StringVar(&cfg.Dir, "dir", "", "the node's directory")
+	flag.StringVar(&cfg.Join, "join", "", "the token that the first machine has printed")
+	address := flag.String("http", ":8080", "the address of the HTTP server")
+	webhook := flag.String("webhook", "", "the URL that receives the events")
+	flag.Parse()
+	if cfg.Dir == "" || *webhook == "" {
+		log.Fatal("usage: webservice -dir DIR -webhook URL [-http HOST:PORT] [-join TOKEN]")
 	}
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	defer stop()
-	if err := serve(ctx, os.Args[1], os.Args[2], append(os.Args, "")[3]); err != nil {
+
+	listener, err := net.Listen("tcp", *address)
+	if err != nil {
+		log.Fatal(err)
+	}
+	s := newService(*webhook, &http.Client{CheckRedirect: noRedirects})
+	n, err := s.start(cfg)
+	if err != nil {
+		log.Fatal(err)
+	}
+	if cfg.Join == "" && len(n.Peers()) == 1 {
+		printToken(n)
+	}
+	if err := s.serve(n, listener); err != nil {
 		log.Fatal(err)
 	}
 }
 
-func serve(ctx context.Context, dir, address, token string) error {
-	n, err := node.Start(ctx, node.Config{Dir: dir, Join: token, Funcs: call.Funcs(analyze)})
-	if err != nil {
-		return err
-	}
-	defer n.Close()
-	if token == "" && len(n.Peers()) == 1 {
-		if token, err = n.Invite(node.InviteOptions{Nodes: 2}); err != nil {
-			return err
-		}
-		fmt.Println("on two other machines: go run ./examples/webservice FOLDER HOST:PORT", token)
-	}
+// noRedirects keeps the client from turning a POST into a GET, which would drop the event.
+func noRedirects(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 
-	server := &http.Server{Addr: address, Handler: routes(n), ReadHeaderTimeout: time.Minute}
-	context.AfterFunc(ctx, func() { _ = server.Close() }) // the mesh keeps the calls
-	if err := server.ListenAndServe(); !errors.Is(err, http.ErrServerClosed) {
-		return err
+func printToken(n *lite.Node) {
+	token, err := n.Invite(node.InviteOptions{Nodes: 2})
+	if err != nil {
+		log.Printf("inviting other machines: %v", err)
+		return
 	}
-	return nil
+	fmt.Println("on two other machines, add: -join", token)
+}
+
+// start starts the node. Its context is not that of a signal, which would stop the node without waiting for its calls.
+func (s *service) start(cfg lite.Config) (*lite.Node, error) {
+	cfg.Funcs = call.Funcs(s.deliver, s.digest)
+	cfg.Majority = true
+	return lite.Start(context.Background(), cfg)
+}
+
+// serve runs the service until a signal arrives or a part of it fails. It then stops the server and the node.
+func (s *service) serve(n *lite.Node, listener net.Listener) error {
+	running, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
+
+	server := &http.Server{Handler: s.routes(n), ReadTimeout: requestTimeout}
+	served := make(chan error, 1)
+	go func() { served <- server.Serve(listener) }()
+	go s.scheduleDigests(running, n, time.Hour)
+
+	var serveErr error
+	select {
+	case <-running.Done():
+	case <-n.Ended(): // Shutdown returns the reason
+	case serveErr = <-served:
+	}
+	stop() // a second signal kills the process
+
+	ctx, cancel := context.WithTimeout(context.Background(), gracePeriod)
+	defer cancel()
+	httpErr := server.Shutdown(ctx) // first, because the handlers need the node
+	nodeErr := n.Shutdown(ctx)
+	return errors.Join(serveErr, httpErr, nodeErr)
 }
