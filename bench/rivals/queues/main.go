@@ -1,8 +1,9 @@
 // Command queues times the job queues that rival durable calls. It starts the queue's server on a Unix socket, with its
-// default settings, and submits jobs one by one from several clients. It prints two numbers: the seconds until all jobs
-// have been completed, and the seconds of the upkeep that the server would do for them within the next minutes.
+// default settings, and submits jobs one by one from several clients, or all in one bulk insert. It prints two numbers: the
+// seconds until all jobs have been completed, and the seconds of the upkeep that the server would do for them within the
+// next minutes.
 //
-//	queues river|asynq JOBS CLIENTS
+//	queues river|asynq JOBS CLIENTS single|bulk
 //
 // It is a module of its own, so that meshnode depends on neither queue.
 package main
@@ -33,8 +34,9 @@ const (
 // queue is a running queue, whose workers add their arguments to a sum.
 type queue struct {
 	submit    func(ctx context.Context, n int) error
-	completed func(ctx context.Context) (int, error) // according to the server
-	upkeep    func(ctx context.Context) error        // may be nil
+	submitAll func(ctx context.Context, jobs int) error // those from 1 to jobs; may be nil
+	completed func(ctx context.Context) (int, error)    // according to the server
+	upkeep    func(ctx context.Context) error           // may be nil
 	stop      func()
 }
 
@@ -43,22 +45,30 @@ var queues = map[string]func(ctx context.Context, dir string, clients int, sum *
 	"asynq": startAsynq,
 }
 
+// submitter submits the jobs from 1 to jobs.
+type submitter func(ctx context.Context, q *queue, jobs, clients int) error
+
+var submitters = map[string]submitter{
+	"single": submitOneByOne,
+	"bulk":   submitInBulk,
+}
+
 func main() {
 	log.SetFlags(0)
-	if len(os.Args) != 4 || queues[os.Args[1]] == nil {
-		log.Fatal("usage: queues river|asynq JOBS CLIENTS")
+	if len(os.Args) != 5 || queues[os.Args[1]] == nil || submitters[os.Args[4]] == nil {
+		log.Fatal("usage: queues river|asynq JOBS CLIENTS single|bulk")
 	}
 	jobs, err := strconv.Atoi(os.Args[2])
 	clients, err2 := strconv.Atoi(os.Args[3])
 	if err := errors.Join(err, err2); err != nil {
 		log.Fatal(err)
 	}
-	if err := run(os.Args[1], jobs, clients); err != nil {
+	if err := run(os.Args[1], jobs, clients, submitters[os.Args[4]]); err != nil {
 		log.Fatal(err)
 	}
 }
 
-func run(name string, jobs, clients int) error {
+func run(name string, jobs, clients int, submit submitter) error {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
 	defer stop()
 	ctx, cancel := context.WithTimeout(ctx, timeout)
@@ -77,12 +87,7 @@ func run(name string, jobs, clients int) error {
 	defer q.stop()
 
 	began := time.Now()
-	var submitters errgroup.Group
-	submitters.SetLimit(clients)
-	for n := 1; n <= jobs; n++ {
-		submitters.Go(func() error { return q.submit(ctx, n) })
-	}
-	if err := submitters.Wait(); err != nil {
+	if err := submit(ctx, q, jobs, clients); err != nil {
 		return err
 	}
 	want := int64(jobs) * int64(jobs+1) / 2
@@ -110,6 +115,22 @@ func run(name string, jobs, clients int) error {
 	}
 	fmt.Println(calls.Seconds(), upkeep.Seconds())
 	return nil
+}
+
+func submitOneByOne(ctx context.Context, q *queue, jobs, clients int) error {
+	var group errgroup.Group
+	group.SetLimit(clients)
+	for n := 1; n <= jobs; n++ {
+		group.Go(func() error { return q.submit(ctx, n) })
+	}
+	return group.Wait()
+}
+
+func submitInBulk(ctx context.Context, q *queue, jobs, _ int) error {
+	if q.submitAll == nil {
+		return errors.New("the queue has no bulk insert")
+	}
+	return q.submitAll(ctx, jobs)
 }
 
 // await calls try until it succeeds, and otherwise returns its last error when ctx is done.

@@ -69,6 +69,14 @@ func startRiver(ctx context.Context, dir string, clients int, sum *atomic.Int64)
 			_, err := client.Insert(ctx, number{n}, nil)
 			return err
 		},
+		submitAll: func(ctx context.Context, jobs int) error {
+			params := make([]river.InsertManyParams, jobs)
+			for i := range params {
+				params[i].Args = number{i + 1}
+			}
+			_, err := client.InsertManyFast(ctx, params) // one COPY, so it accepts all jobs or none, as SubmitAll does
+			return err
+		},
 		completed: func(ctx context.Context) (n int, err error) {
 			err = pool.QueryRow(ctx, "select count(*) from river_job where state = 'completed'").Scan(&n)
 			return n, err

@@ -2,6 +2,7 @@ package race
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 	"time"
 
@@ -27,32 +28,59 @@ const (
 	collectPart = "Collect"
 )
 
+// The ways in which a rival gets its jobs.
+const (
+	oneByOne = "single"
+	inBulk   = "bulk"
+)
+
+const findPostgres = "ls /usr/lib/postgresql/*/bin/initdb"
+
 var durableIdentity = call.Define("identity@1", identity)
 
 // queueRace compares durable calls with job queues on a database.
 var queueRace = race{
 	name: "go-durable", workload: "Go: %d durable calls, each submitted by itself", size: 10_000, nodes: 3,
 	ours: entrant{
-		name: meshName, on: thisProgram, ownMesh: true, run: durableCalls,
+		name: meshName, on: thisProgram, ownMesh: true, run: durableCalls(runCalls),
 		keeps: "all that it has accepted, on three disks",
 	},
 	rivals: []entrant{
 		{
-			name: "River", run: queueRival("river"), setup: "ls /usr/lib/postgresql/*/bin/initdb", target: 1,
+			name: "River", run: queueRival("river", oneByOne), setup: findPostgres, target: 1,
 			keeps: "all that it has accepted, on one disk",
 		},
 		{
-			name: "asynq", run: queueRival("asynq"), setup: "command -v redis-server",
+			name: "asynq", run: queueRival("asynq", oneByOne), setup: "command -v redis-server",
 			keeps: "only the last snapshot of Redis, which may be minutes old",
 		},
 	},
 }
 
-// durableCalls times the calls, and the work that they leave for later.
-func durableCalls(l *lap) float64 {
-	calls := runCalls(l)
-	l.add(callsPart, "s", calls)
+// bulkQueueRace compares SubmitAll with River's bulk insert.
+var bulkQueueRace = race{
+	name: "go-durable-all", workload: "Go: %d durable calls, all submitted at once", size: 100_000, nodes: 3,
+	ours: entrant{
+		name: meshName, on: thisProgram, ownMesh: true, run: durableCalls(runAll),
+		keeps: "all that it has accepted, on three disks",
+	},
+	rivals: []entrant{{
+		name: "River", run: queueRival("river", inBulk), setup: findPostgres, target: 1,
+		keeps: "all that it has accepted, on one disk",
+	}},
+}
 
+// durableCalls times the calls that run makes, and the work that they leave for later.
+func durableCalls(run func(*lap) float64) func(*lap) float64 {
+	return func(l *lap) float64 {
+		calls := run(l)
+		l.add(callsPart, "s", calls)
+		return addUpkeep(l, calls)
+	}
+}
+
+// addUpkeep returns the seconds of the calls plus those of archiving their jobs and collecting their garbage.
+func addUpkeep(l *lap, calls float64) float64 {
 	// The nodes are idle for most of the pause, so only their CPU time counts.
 	before := l.mesh.CPUSeconds()
 	l.Sleep(archivePause)
@@ -94,13 +122,33 @@ func runCalls(l *lap) float64 {
 	})
 }
 
+// runAll submits the calls as one job, checks their values, and returns the seconds until all values had arrived.
+func runAll(l *lap) float64 {
+	items := make([]int, l.size)
+	for i := range items {
+		items[i] = i
+	}
+
+	var values []int
+	seconds := timed(func() {
+		job, err := durableIdentity.SubmitAll(l.Context(), l.mesh.Local(), items)
+		l.Must(err)
+		values, err = job.Wait(l.Context())
+		l.Must(err)
+	})
+	if !slices.Equal(values, items) {
+		l.Must(fmt.Errorf("the %d values differ from the %d items", len(values), len(items)))
+	}
+	return seconds
+}
+
 // queueRival runs the program in bench/rivals/queues, which prints the parts of its own time.
-func queueRival(name string) func(*lap) float64 {
+func queueRival(name, way string) func(*lap) float64 {
 	return func(l *lap) float64 {
 		const build = `go build -C bench/rivals/queues -o "$OUT" .`
 		l.shell(build)
 		l.cpu = 0
-		out, _ := l.shell(`exec "$OUT" "$1" "$SIZE" "$2"`, name, strconv.Itoa(queueClients))
+		out, _ := l.shell(`exec "$OUT" "$1" "$SIZE" "$2" "$3"`, name, strconv.Itoa(queueClients), way)
 		var calls, collect float64
 		_, err := fmt.Sscan(out, &calls, &collect)
 		l.Must(err)
