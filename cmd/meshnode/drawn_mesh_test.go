@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"log/slog"
@@ -41,6 +42,8 @@ const (
 	warmUp = 10 * time.Second
 	// changeTimeout bounds a start and a drain.
 	changeTimeout = 3 * time.Minute
+	// shutdownTimeout lets the shorter programs finish, and interrupts the longest.
+	shutdownTimeout = 10 * time.Second
 )
 
 // TestDrawnMesh plays drawn stories on a testnet in virtual time. The users' commands run in this process.
@@ -112,6 +115,7 @@ func (s *simulation) configure(st story.Story) testnet.Config {
 		cfg.Regions = 2
 	}
 	tuning.Of(&cfg).Window = st[0].Number(story.Window, 0)
+	tuning.Of(&cfg).Majority = st[0].Has(story.Majority)
 	cfg.Logger = func(int) *slog.Logger { return slog.New(parkingLog{&s.parked}) }
 
 	for _, op := range st.Nodes() {
@@ -242,6 +246,8 @@ func (s *simulation) Begin(fault story.Word, name string) error {
 		return s.stop(i)
 	case story.Stop:
 		return s.stop(i)
+	case story.Shutdown:
+		return s.shutDown(i)
 	case story.Kill:
 		s.closeServer(i)
 		s.net.Kill(i)
@@ -259,6 +265,20 @@ func (s *simulation) stop(i int) error {
 	n := s.net.Node(i)
 	daemon.HandOver(n, daemon.DefaultStopTimeout, io.Discard)
 	return n.Close()
+}
+
+// shutDown stops a node as a Go program does. Work that outlasts shutdownTimeout is no error.
+func (s *simulation) shutDown(i int) error {
+	defer s.net.Kill(i)
+	s.closeServer(i)
+	ctx, cancel := context.WithTimeout(s.t.Context(), shutdownTimeout)
+	defer cancel()
+
+	err := s.net.Node(i).Shutdown(ctx)
+	if errors.Is(err, context.DeadlineExceeded) && ctx.Err() != nil {
+		return nil
+	}
+	return err
 }
 
 func (s *simulation) End(fault story.Word, name string) error {

@@ -98,6 +98,10 @@ type scriptItem struct {
 	Index  json.Number
 	Script program.Script
 	Nested string // see story.Nested
+
+	// IsDurable makes the runs count for the job with call.ID, because a retry has the item of the first job.
+	IsDurable bool   `json:",omitempty"`
+	Backoff   string `json:",omitempty"` // see story.Backoff
 }
 
 // scriptCalls makes calls of scriptFunc, which each node defines for itself.
@@ -106,18 +110,36 @@ var scriptCalls = call.Define[scriptItem, json.Number](scriptFunc, nil)
 // funcs returns the Go functions of node i.
 func (s *simulatedPrograms) funcs(i int) map[string]node.Func {
 	return call.Funcs(call.Define(scriptFunc, func(ctx context.Context, item scriptItem) (json.Number, error) {
+		if item.IsDurable {
+			item.Job, _, _ = strings.Cut(call.ID(ctx), "/")
+			item.IsDurable = false // its subtask counts for this job too
+		}
 		if item.Nested != "" {
 			return delegate(ctx, item)
 		}
-		p := program.Process{
-			Files: program.Tree{}, Index: string(item.Index), Stdout: io.Discard, Stderr: io.Discard,
-			Getenv: func(string) string { return "" },
-		}
-		if status := s.run(ctx, i, item.Job, item.Script, p, false); status != 0 {
-			return "", cmp.Or(ctx.Err(), fmt.Errorf("the script has the status %d", status))
-		}
-		return item.Index, nil
+		return s.runItem(ctx, i, item)
 	}))
+}
+
+// runItem runs the script of an item on node i.
+func (s *simulatedPrograms) runItem(ctx context.Context, i int, item scriptItem) (json.Number, error) {
+	if item.Backoff != "" && call.Attempt(ctx) == 1 {
+		item.Script.Steps = []program.Step{{Verb: program.Exit}}
+	}
+	p := program.Process{
+		Files: program.Tree{}, Index: string(item.Index), Stdout: io.Discard, Stderr: io.Discard,
+		Getenv: func(string) string { return "" },
+	}
+	status := s.run(ctx, i, item.Job, item.Script, p, false)
+	if status == 0 {
+		return item.Index, nil
+	}
+
+	err := cmp.Or(ctx.Err(), fmt.Errorf("the script has the status %d", status))
+	if item.Backoff == "error" {
+		err = call.RetryAfter(story.Delay, err)
+	}
+	return "", err
 }
 
 // delegate leaves an item to a subtask. It outlasts the errors that are not the subtask's own.
@@ -151,7 +173,7 @@ func runSubtask(ctx context.Context, item scriptItem) (json.Number, error) {
 func (s *simulatedPrograms) run(
 	ctx context.Context, i int, job string, script program.Script, p program.Process, staysUp bool,
 ) (status int) {
-	run := model.Run{Job: job, Index: p.Index, Node: s.names[i], Began: time.Now(), Status: 1}
+	run := model.Run{Job: job, Index: p.Index, Attempt: call.Attempt(ctx), Node: s.names[i], Began: time.Now(), Status: 1}
 	s.mu.Lock()
 	at := len(s.runs)
 	s.runs = append(s.runs, run)
@@ -191,7 +213,10 @@ func (s *simulatedPrograms) isInOutage(job string) bool {
 
 func itemsOf(j *model.Job) (items []scriptItem) {
 	for _, index := range j.Indexes() {
-		items = append(items, scriptItem{j.Name(), json.Number(index), j.Script, j.Op.Value(story.Nested)})
+		items = append(items, scriptItem{
+			Job: j.Name(), Index: json.Number(index), Script: j.Script, Nested: j.Op.Value(story.Nested),
+			IsDurable: j.IsDurable(), Backoff: j.Op.Value(story.Backoff),
+		})
 	}
 	return items
 }
@@ -205,7 +230,7 @@ func (s *simulation) Map(ctx context.Context, j *model.Job) (indexes []string, e
 }
 
 func (s *simulation) Call(ctx context.Context, j *model.Job) (id string, err error) {
-	if j.Op.Has(story.Durable) {
+	if j.IsDurable() {
 		return s.callDurably(ctx, j)
 	}
 
@@ -227,22 +252,6 @@ func (s *simulation) Call(ctx context.Context, j *model.Job) (id string, err err
 	spec.Split = int64(lines.Len() / len(j.Indexes())) // the lines are equally long
 	job, err := n.Submit(ctx, spec, nil)
 	return job.String(), err
-}
-
-func (s *simulation) callDurably(ctx context.Context, j *model.Job) (id string, err error) {
-	spec := s.callSpec(j)
-	options := []call.Option{call.Tries(cmp.Or(spec.Policy.Tries, 2)), call.Priority(spec.Policy.Priority), call.Require(spec.Require)}
-	switch j.Op.Value(story.Durable) {
-	case "keyed":
-		options = append(options, call.Key(j.Name()))
-	case "delayed":
-		options = append(options, call.After(story.Delay))
-	}
-	job, err := scriptCalls.Submit(ctx, s.node(j.Owner.Name()), itemsOf(j)[0], options...)
-	if err != nil {
-		return "", err
-	}
-	return job.ID, nil
 }
 
 // callSpec returns the job of a Go function, without its input.

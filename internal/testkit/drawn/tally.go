@@ -12,7 +12,7 @@ import (
 
 // parkedKinds are the kinds and the options of jobs whose parking the summary counts.
 var parkedKinds = []story.Word{
-	story.Script, story.Each, story.Call, story.Retry, story.Durable, story.Nested, story.Array, story.Ranks,
+	story.Script, story.Each, story.Call, story.Retry, story.Durable, story.Backoff, story.Nested, story.Array, story.Ranks,
 	story.After, story.Env, story.Tries, story.Project, story.Priority, story.Preemptible, story.Cores, story.GPU, story.Wait,
 }
 

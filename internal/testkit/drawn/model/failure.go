@@ -9,6 +9,8 @@
 //   - A job that a member could run is accepted, and ends once the faults have (job.go).
 //   - Waiting work is cheap and starts in order, no capable node idles beside it, and no task runs without bound
 //     (queue.go, waiting.go).
+//   - A durable call is listed once, and keeps its delay between attempts (calls.go).
+//   - Nodes that require a majority refuse work when they lack one, and only then (majority.go).
 //   - Files and keys keep what was acknowledged (store.go).
 //
 // The package does no I/O and reads no clock. A Mesh is not safe for concurrent use.
@@ -39,7 +41,7 @@ const (
 	Trespass          Rule = "trespass"           // a member without the right changed another's job
 	WrongOwner        Rule = "wrong-owner"        // a node or a job is attributed to the wrong person
 	Refused           Rule = "refused"            // a command was refused for no good reason
-	NotRefused        Rule = "not-refused"        // options that conflict were accepted
+	NotRefused        Rule = "not-refused"        // a job was accepted with options that conflict, or without a majority
 	Unexplained       Rule = "unexplained"        // a refusal or a wait has no reason
 	Stuck             Rule = "stuck"              // a job or a command did not end
 	IdleNode          Rule = "idle-node"          // a job waited beside a node that could run it

@@ -81,7 +81,7 @@ func (j *Job) Indexes() (indexes []string) {
 
 func (j *Job) isRetry() bool { return j.Op.Has(story.Retry) }
 
-func (j *Job) isDelayed() bool { return j.Op.Value(story.Durable) == "delayed" }
+func (j *Job) isDelayed() bool { return j.Op.Value(story.Durable) == "delayed" && !j.isRetry() }
 
 func (j *Job) tries() int { return j.Op.Number(story.Tries, 1) }
 
@@ -207,10 +207,14 @@ func (m *Mesh) CheckSubmission(j *Job, accepted bool, now time.Time) []Failure {
 	switch {
 	case accepted && j.Op.HasConflict():
 		return []Failure{m.Fail(NotRefused, j, now, "its options conflict")}
+	case accepted && j.IsDurable() && m.LacksMajority(j.Owner, j.Submitted):
+		return []Failure{m.Fail(NotRefused, j, now, "its node reaches no majority")}
 	case accepted:
 		return nil
 	case !HasReason(j.Messages):
 		return []Failure{m.Fail(Unexplained, j, now, "it was refused with %q", j.Messages)}
+	case m.blamesMajority(j.Messages) && !m.mayLackMajority(j.Owner, j.Submitted, now):
+		return []Failure{m.Fail(Refused, j, now, "its node reaches a majority: %s", j.Messages)}
 	case j.Op.HasConflict(), !m.CanRun(j), !m.IsCalm(j.Submitted, now), j.mayBeRefused():
 		return nil
 	}

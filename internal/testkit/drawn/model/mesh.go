@@ -105,9 +105,9 @@ func (m *Mesh) Allows(verb story.Word, n *Node, now time.Time) bool {
 	others := filter(m.Nodes, func(other *Node) bool { return other != n && other.IsNear(n) && other.isServer() })
 	switch verb {
 	case story.Drain:
-		return len(others) > 0 && len(m.LastingFaults()) == 0
+		return len(others) > 0 && len(m.LastingFaults()) == 0 && m.keepsMajority(verb, n)
 	case story.Lose:
-		return len(others) > 1 && m.IsCalm(now, now)
+		return len(others) > 1 && m.IsCalm(now, now) && m.keepsMajority(verb, n)
 	case story.Restart:
 		return !n.Has(story.Release)
 	case story.Pause, story.Break:

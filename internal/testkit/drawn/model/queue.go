@@ -23,6 +23,7 @@ const (
 type Run struct {
 	Job          string // its ID or its name
 	Index        string
+	Attempt      int // of a Go function, from 1
 	Node         string
 	Began, Ended time.Time // Ended is zero while it runs
 	Output       string
@@ -53,7 +54,7 @@ func (m *Mesh) CheckRuns(runs []Run, samples []Sample, now time.Time) (failures 
 	}
 
 	for _, j := range m.Jobs {
-		failures = slices.Concat(failures, q.checkPlaces(j), q.checkCount(j), q.checkIdle(j), q.checkStanding(j))
+		failures = slices.Concat(failures, q.checkPlaces(j), q.checkCount(j), q.checkBackoff(j), q.checkIdle(j), q.checkStanding(j))
 	}
 	return slices.Concat(failures, q.checkOrder(), q.checkMessages(samples))
 }

@@ -139,6 +139,9 @@ func (c *comparison) isExcusedFailure() bool {
 	if j.Op.Has(story.Nested) { // a new subtask does not know where the last one has failed
 		canAvoid = false
 	}
+	if j.Op.Has(story.Backoff) { // its first attempt fails on a healthy node too, so the next may prefer a broken one
+		canAvoid = false
+	}
 	return len(broken) > 0 && (!canAvoid || j.mayFailAnywhere())
 }
 

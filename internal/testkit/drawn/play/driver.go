@@ -15,6 +15,7 @@ type Driver interface {
 	// Run runs meshnode. It may be called concurrently, but only one call at a time has a Command.Dir.
 	Run(ctx context.Context, c Command) Reply
 	// Begin makes a fault happen to a node. It is not called for story.Pause and story.Restart, which are commands.
+	// For a stop with the option story.Shutdown, that option is the fault.
 	Begin(fault story.Word, node string) error
 	// End undoes a fault that lasts.
 	End(fault story.Word, node string) error
@@ -29,6 +30,12 @@ type Simulation interface {
 	Call(ctx context.Context, j *model.Job) (id string, err error)
 	// Map calls that function with node.Map.
 	Map(ctx context.Context, j *model.Job) (indexes []string, err error)
+	// Values returns the indexes that the items of a batch have returned, as a node gets them.
+	Values(ctx context.Context, node string, j *model.Job) (indexes []string, err error)
+	// Retry retries a durable call at a node.
+	Retry(ctx context.Context, node string, j *model.Job) (id string, err error)
+	// List returns the durable calls that a node lists.
+	List(ctx context.Context, node string) ([]model.Listed, error)
 	// History returns all runs and samples so far.
 	History() ([]model.Run, []model.Sample)
 	// WasParked reports whether any node has moved a job from memory to its disk while the job waited.

@@ -36,7 +36,11 @@ func (p *player) inflict(op story.Op) bool {
 		return true
 	}
 
-	err := p.driver.Begin(op.Verb, n.Name())
+	fault := op.Verb
+	if op.Has(story.Shutdown) {
+		fault = story.Shutdown
+	}
+	err := p.driver.Begin(fault, n.Name())
 	switch op.Verb {
 	case story.Drain: // it fails if the node is needed, which then stays
 		p.logf("  the drain has ended with the error %v", err)

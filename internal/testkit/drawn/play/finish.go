@@ -40,6 +40,7 @@ func (p *player) finish() {
 	p.checkEntries()
 	p.checkSecrets()
 	if p.simulation != nil {
+		p.checkLists()
 		p.checkRuns()
 	}
 	if p.expire != nil {

@@ -105,9 +105,15 @@ func (p *player) inspect(j *model.Job, n *model.Node, s status) (_ model.Outcome
 		Files: list(dir).Files, Log: log.Stdout,
 	}
 
+	if j.IsBatch() && result.Verdict == model.Succeeded {
+		if result.Output, err = p.valuesOf(j, n); err != nil {
+			result.Messages += err.Error()
+		}
+	}
+
 	outcome := p.mesh.Judge(j, result, time.Now())
 	outcome.Failures = append(outcome.Failures, p.checkStatus(j, result.Verdict, "job result", reply)...)
-	return outcome, reply.Status == 0 && log.Status == 0
+	return outcome, reply.Status == 0 && log.Status == 0 && err == nil
 }
 
 // checkStatus checks that a command has succeeded if its job has, and only then.

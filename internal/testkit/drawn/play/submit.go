@@ -149,22 +149,6 @@ func (p *player) meetJob(j *model.Job) {
 	p.meet(j.Op.Reached().Words(), concerned...)
 }
 
-func (p *player) call(j *model.Job) bool {
-	ctx, cancel := context.WithTimeout(p.ctx, stuckAfter)
-	defer cancel()
-	id, err := p.simulation.Call(ctx, j)
-	if err != nil {
-		p.logf("  %v", err)
-		return p.accept(j, Reply{Stderr: err.Error(), Status: 1})
-	}
-	if j.Op.Value(story.Durable) == "keyed" && p.mesh.IsCalm(j.Submitted, time.Now()) {
-		if again, err := p.simulation.Call(ctx, j); again != id {
-			p.failJob(model.WrongResult, j, "its key has also made the job %q: %v", again, err)
-		}
-	}
-	return p.accept(j, Reply{Stdout: id})
-}
-
 // submitInForeground starts a command that waits for its job, and writes that job's files.
 func (p *player) submitInForeground(j *model.Job, before model.Listing) bool {
 	if !p.mesh.MustEnd(j, time.Now()) {
@@ -252,10 +236,11 @@ func (p *player) startMap(j *model.Job) {
 	}))
 }
 
-// isWorthRetrying waits for a job, and reports whether its own commands have then failed or were canceled.
+// isWorthRetrying waits for a job, and reports whether its own commands or calls have then failed or were canceled.
 func (p *player) isWorthRetrying(j *model.Job) bool {
 	hasCommands := j.Kind() == story.Script || j.Kind() == story.Each
-	if !hasCommands || j.Op.Has(story.Retry) || j.Removed {
+	hasNewCalls := j.IsDurable() && p.mesh.RetryOf(j) == nil // a call is retried only once
+	if !hasCommands && !hasNewCalls || j.Op.Has(story.Retry) || j.Removed {
 		return false
 	}
 	if !p.conclude(j, userTimeout) || j.Verdict() == model.Succeeded {
@@ -275,6 +260,10 @@ func (p *player) retry(op story.Op) bool {
 	j.Op = first.Op.Without(story.Wait, story.Again)
 	j.Op.Target = op.Target
 	j.Op = j.Op.With(story.Retry, "")
+	if j.IsDurable() {
+		return p.retryCall(j)
+	}
+
 	project := p.project(j.Owner)
 	if op.Has(story.Fixed) {
 		j.Script = first.Script.Fixed()

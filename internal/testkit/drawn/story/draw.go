@@ -98,7 +98,7 @@ type generator struct {
 // pairs hardly ever meet while all features compete for a story's few operations.
 func Draw(d Driver, seed uint64) Story {
 	g := &generator{rand: rand.New(rand.NewPCG(seed, uint64(len(d)))), size: sizes[d]}
-	g.enable(slices.DeleteFunc(d.Features(), func(w Word) bool { return w == Window }))
+	g.enable(slices.DeleteFunc(d.Features(), func(w Word) bool { return w == Window || slices.Contains(variations, w) }))
 	g.drawFiles()
 	g.drawNodes()
 	for range g.users {
@@ -118,6 +118,9 @@ func Draw(d Driver, seed uint64) Story {
 	}
 	if slices.Contains(d.Features(), Window) {
 		g.drawWindow(seed)
+	}
+	if slices.Contains(d.Features(), Durable) {
+		g.drawVariations(seed)
 	}
 	return g.story
 }

@@ -184,10 +184,8 @@ func (g *generator) canFollow(verb Word, first Op) bool {
 		return first.Verb == Service
 	}
 
-	isCanceled := slices.ContainsFunc(g.story, func(op Op) bool { return op.Verb == Cancel && op.Target == first.Target })
-	mayFail := isCanceled || slices.Contains(first.Words(), Word(program.Exit))
 	hasCommands := first.Verb == Script || first.Verb == Each
-	return hasCommands && !first.Has(Of) && mayFail
+	return hasCommands && !first.Has(Of) && g.mayFail(first)
 }
 
 func (g *generator) drawRetryOptions(op Op) Op {

@@ -24,6 +24,8 @@ const (
 	Sandbox Word = "sandbox" // it confines commands
 	Release Word = "release" // it runs the latest release, and no user works there
 	Window  Word = "window"  // =N, on the first node: all nodes load only N jobs of each queue, and park the others
+
+	Majority Word = "majority" // on the first node: all nodes have Config.Majority
 )
 
 // These verbs start a job. The target is the job's name, and the steps are its program.
@@ -36,7 +38,7 @@ const (
 	Map      Word = "map"      // node.Map
 	Crowd    Word = "crowd"    // a script for each slot of each worker, which preempts
 	Again    Word = "again"    // submits the job Of once more
-	Retry    Word = "retry"    // meshnode job retry, of the job Of
+	Retry    Word = "retry"    // meshnode job retry, or Job.Retry for a durable call, of the job Of
 	Update   Word = "update"   // replaces the service Of
 )
 
@@ -64,8 +66,12 @@ const (
 	Stdin         Word = "stdin"  // every run fails unless it gets program.Input
 	Copies        Word = "copies" // =N: that many equal jobs, one after the other; those of Each detach
 
-	// Durable makes a call with package call. Its value is "plain", "keyed", or "delayed" by Delay.
+	// Durable makes a call with package call. Its value is "plain", "keyed", or "delayed" by Delay. With Array,
+	// it uses SubmitAll.
 	Durable Word = "durable"
+	// Backoff makes the first attempt of each item of a durable call fail, and puts Delay between its attempts. Its value
+	// is "option" for call.Backoff, or "error" for call.RetryAfter.
+	Backoff Word = "backoff"
 	// Nested makes a Go function leave its script to a subtask, and wait for it. Its value is "map" or "job".
 	Nested Word = "nested"
 
@@ -74,7 +80,7 @@ const (
 	Resume  Word = "resume"
 )
 
-// Delay is that of a delayed call.
+// Delay is that of a delayed call, and of a Backoff.
 const Delay = 8 * time.Second
 
 // What users do between jobs. The target is a file of their project, a job, a name or a duration.
@@ -115,6 +121,9 @@ const (
 	Recover Word = "recover"
 )
 
+// Shutdown is an option of Stop, which then calls Node.Shutdown instead of doing what meshnode stop does.
+const Shutdown Word = "shutdown"
+
 // Options that name the other parties of an operation.
 const (
 	By Word = "by" // =NODE, where the user works; default: the job's submitter, or the first node
@@ -142,6 +151,9 @@ var (
 	actions      = []Word{Edit, Delete, Rename, Export, Fetch, Watch, Cancel, Discard, Put, Trash, Restore, Set, Collect, Backup, Own, Expire}
 	faults       = []Word{Kill, Stop, Freeze, Cut, Suspend, Break, Pause, Restart, Join, Drain, Lose}
 
+	// variations are added to a finished story, so they take no part in the choice of its other features.
+	variations = []Word{Backoff, Shutdown, Majority}
+
 	jobOptions = []Word{
 		Project, ProjectAll, File, Return, OwnCheckpoint, Array, AtOnce, After, Tries, Priority, Preemptible, Cores, GPU, On,
 		Env, Timeout, Ranks, Wait, JSON, Copies, Stdin,
@@ -157,7 +169,7 @@ var lacks = map[Driver][]Word{
 	InMesh: {Sandbox, Release, Restart},
 	InProject: {
 		Window, Far, GPUs, Quota, Lite, Service, Schedule, Call, Map, Update, GPU, Ranks, Copies, Word(program.Flaky),
-		Durable, Nested,
+		Durable, Nested, Backoff, Shutdown, Majority,
 		Put, Trash, Restore, Set, Expire, Cut, Suspend, Break, Join, Drain, Lose,
 	},
 }
@@ -188,7 +200,7 @@ var takes = map[Word][]Word{
 // exclusive lists the options that no operation has together, although the product has no conflict between them.
 var exclusive = [][2]Word{
 	{Project, ProjectAll}, {Copies, Wait}, {Copies, Array}, {Copies, AtOnce}, {Copies, Ranks},
-	{Durable, Array}, {Nested, Cores}, {Nested, GPU}, {Nested, On},
+	{Nested, Backoff}, {Nested, Cores}, {Nested, GPU}, {Nested, On},
 }
 
 // conflicts lists the words that the manual says cannot be combined.
@@ -211,7 +223,7 @@ func hasBoth(words []Word, pairs [][2]Word) bool {
 
 // Features returns the features of a driver.
 func (d Driver) Features() []Word {
-	all := slices.Concat(nodeOptions, jobKinds, sequels, jobOptions, funcOptions, retryOptions, steps, actions, faults)
+	all := slices.Concat(nodeOptions, jobKinds, sequels, jobOptions, funcOptions, retryOptions, steps, actions, faults, variations)
 	return slices.DeleteFunc(all, func(w Word) bool { return slices.Contains(lacks[d], w) })
 }
 
