@@ -130,7 +130,7 @@ func (a *auction) offerReady(now time.Time, r restriction) (out []Effect, waitin
 			setAside++
 			continue
 		}
-		if len(ask) == 0 && slices.Contains(special, keys[0]) {
+		if len(ask) == 0 && slices.Contains(special, keys[0]) && len(a.selector.askable(now, keys[0].Stage, capable)) > 0 {
 			noCandidates[keys[0]] = true // other tasks may still have candidates
 			continue
 		}

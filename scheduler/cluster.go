@@ -186,7 +186,8 @@ func (cl *cluster) findAble(stage int) []Node {
 
 	// A draining node takes a subtask if one of its own runs may be waiting for it; see Worker.Drain.
 	for _, n := range cl.live {
-		if n.Draining = false; !isUnable(n) {
+		n.Draining = false
+		if !isUnable(n) {
 			able = append(able, n)
 		}
 	}

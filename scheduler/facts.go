@@ -31,6 +31,7 @@ type facts struct {
 	job    map[protocol.FactKind][]statement // sorted with orderOf
 	runs   map[protocol.Key][]statement      // failed runs, sorted with byWeight
 	losses map[protocol.Key]statement        // the highest round of each task
+	tasks  []protocol.Key                    // the sorted keys of runs; it is replaced, and never modified
 	failed int                               // the number of failed runs
 	epoch  int                               // the highest of any end or Reopened fact
 }
@@ -117,13 +118,11 @@ func (f *facts) add(signed protocol.Signed, open *protocol.Fact) bool {
 		return added
 	}
 	k := open.Run.Task
-	before := len(f.runs[k])
 	list, added := insertBounded(f.runs[k], s, maxFailuresPerTask, byWeight)
 	if !added {
 		return false
 	}
-	f.runs[k] = list
-	f.failed += len(list) - before
+	f.setRuns(k, list)
 	return f.failed <= maxFailures || f.dropLast() != s.id
 }
 
@@ -146,12 +145,25 @@ func (f *facts) dropLast() protocol.Digest {
 		}
 	}
 	id := least.id
-	f.runs[last] = f.runs[last][:len(f.runs[last])-1]
-	if len(f.runs[last]) == 0 {
-		delete(f.runs, last)
-	}
-	f.failed--
+	f.setRuns(last, f.runs[last][:len(f.runs[last])-1])
 	return id
+}
+
+// setRuns replaces the failed runs of task k.
+func (f *facts) setRuns(k protocol.Key, runs []statement) {
+	f.failed += len(runs) - len(f.runs[k])
+	at, isListed := slices.BinarySearchFunc(f.tasks, k, protocol.Key.Compare)
+	switch {
+	case len(runs) > 0 && !isListed:
+		f.tasks = slices.Concat(f.tasks[:at], []protocol.Key{k}, f.tasks[at:])
+	case len(runs) == 0 && isListed:
+		f.tasks = slices.Concat(f.tasks[:at], f.tasks[at+1:])
+	}
+
+	f.runs[k] = runs
+	if len(runs) == 0 {
+		delete(f.runs, k)
+	}
 }
 
 // all returns the facts in a fixed order: those about the job, then the failed runs by task. It
@@ -167,5 +179,5 @@ func (f *facts) all() []statement {
 	return out
 }
 
-// failedTasks returns the sorted tasks that have failed runs.
-func (f *facts) failedTasks() []protocol.Key { return sortedKeys(f.runs) }
+// failedTasks returns the sorted tasks that have failed runs. The caller must not modify them.
+func (f *facts) failedTasks() []protocol.Key { return f.tasks }

@@ -9,6 +9,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/scheduler/internal/failure"
 	"github.com/meshnode/meshnode/scheduler/internal/worker"
 )
 
@@ -53,11 +54,12 @@ func (j *judge) failure(now time.Time) []Effect {
 	}
 	for _, k := range j.plan.Ledger.facts.failedTasks() {
 		mayStillSucceed := j.plan.failsProvisionally() && j.claims.primary.of[k].running
-		if j.plan.isDone(k) || mayStillSucceed {
+		mayBeFatal := func(s statement) bool { return failure.MayBeFatal(s.open.Run) }
+		if j.plan.isDone(k) || mayStillSucceed || !slices.ContainsFunc(j.plan.Ledger.facts.runs[k], mayBeFatal) {
 			continue
 		}
-		if failure := j.verdict(k); failure != nil {
-			return []Effect{j.plan.failedBy(k, failure)}
+		if fatal := j.verdict(k); fatal != nil {
+			return []Effect{j.plan.failedBy(k, fatal)}
 		}
 	}
 	return nil

@@ -130,10 +130,9 @@ func (l *Ledger) dropPruned() {
 			l.count(e, -1)
 		}
 	})
-	for k, failures := range l.facts.runs {
+	for _, k := range l.facts.failedTasks() {
 		if past.Covers(k) {
-			l.facts.failed -= len(failures)
-			delete(l.facts.runs, k)
+			l.facts.setRuns(k, nil)
 		}
 	}
 	for k := range l.facts.losses {

@@ -25,7 +25,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/meshnode/meshnode/node"
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/node/call"
 	"github.com/meshnode/meshnode/node/lite"
 )
@@ -65,7 +65,7 @@ func main() {
 func noRedirects(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 
 func printToken(n *lite.Node) {
-	token, err := n.Invite(node.InviteOptions{Nodes: 2})
+	token, err := n.Invite(api.InviteOptions{Nodes: 2})
 	if err != nil {
 		log.Printf("inviting other machines: %v", err)
 		return

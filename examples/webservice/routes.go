@@ -12,7 +12,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
-	"github.com/meshnode/meshnode/node"
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/node/call"
 	"github.com/meshnode/meshnode/node/metrics"
 )
@@ -49,7 +49,7 @@ func accepted(job *call.Job[Receipt]) reply {
 func (s *service) submit(ctx context.Context, n call.Host, r *http.Request) (reply, error) {
 	body, err := io.ReadAll(r.Body)
 	if err != nil {
-		return reply{}, fmt.Errorf("%w: %w", node.ErrInput, err)
+		return reply{}, fmt.Errorf("%w: %w", api.ErrInput, err)
 	}
 	job, err := s.deliver.Submit(ctx, n, Event{Body: string(body)},
 		call.Key(r.PathValue("key")), call.Tries(20), call.Backoff(time.Minute, 6*time.Hour))
@@ -106,15 +106,15 @@ func handle(n call.Host, route func(context.Context, call.Host, *http.Request) (
 
 func statusOf(err error) int {
 	switch {
-	case errors.Is(err, node.ErrUnreachable): // the job may exist, so this is never a 404
+	case errors.Is(err, api.ErrUnreachable): // the job may exist, so this is never a 404
 		return http.StatusServiceUnavailable
-	case errors.Is(err, node.ErrUnknownJob):
+	case errors.Is(err, api.ErrUnknownJob):
 		return http.StatusNotFound
-	case errors.Is(err, node.ErrInput):
+	case errors.Is(err, api.ErrInput):
 		return http.StatusBadRequest
-	case errors.Is(err, node.ErrNotFinished), errors.Is(err, node.ErrEnded):
+	case errors.Is(err, api.ErrNotFinished), errors.Is(err, api.ErrEnded):
 		return http.StatusConflict
-	case errors.Is(err, node.ErrJobFailed):
+	case errors.Is(err, api.ErrJobFailed):
 		return http.StatusUnprocessableEntity
 	case errors.Is(err, context.DeadlineExceeded):
 		return http.StatusGatewayTimeout

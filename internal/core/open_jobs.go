@@ -167,6 +167,7 @@ func (n *Node) openPools() error {
 	n.Calls = callhost.New(callhost.Config{
 		Cluster: n.Cluster, Store: n.Store, Replicas: n.Replicas, Importer: n.Content, Runner: n.Runner, NewSlot: n.Engine.NewSlot,
 		Group: n.Group, Logger: c.Logger, Dir: c.Dir, Secrets: n.Secrets, Stat: n.Files.Stat,
+		IsWorking: func() bool { return n.unfinishedWork() > 0 },
 	})
 	n.Maps = &mapfunc.Mesh{
 		Resolve: n.Cluster.ResolveFunc, Open: n.Calls.OpenMap, RemoteSlots: n.Calls.RemoteSlots, CheckAncestors: n.Calls.CheckAncestors,

@@ -41,20 +41,24 @@ func (n *Node) Shutdown(ctx context.Context) error {
 
 // finishWork makes the worker take nothing new, and waits until its tasks and calls have ended, or the node has stopped.
 func (n *Node) finishWork(ctx context.Context) error {
-	alive := n.Group.Context()
-	if n.Engine.Drain(alive, false) != nil {
+	if n.Engine.Drain(n.Group.Context(), false) != nil {
 		return nil
 	}
-	for {
-		tasks, _, err := n.Engine.Backlog(alive)
-		running := tasks + n.runningCalls()
-		if err != nil || running == 0 {
-			return nil
-		}
+	for running := n.unfinishedWork(); running > 0; running = n.unfinishedWork() {
 		if !lifetime.Sleep(ctx, shutdownPoll) {
 			return fmt.Errorf("the node has stopped before %s had finished: %w", quantity.Count(running, "task"), ctx.Err())
 		}
 	}
+	return nil
+}
+
+// unfinishedWork counts the tasks whose ends the node has yet to report, and the running calls. It is 0 once the node has stopped.
+func (n *Node) unfinishedWork() int {
+	tasks, _, err := n.Engine.Backlog(n.Group.Context())
+	if err != nil {
+		return 0
+	}
+	return tasks + n.runningCalls()
 }
 
 // runningCalls counts the workers of pools and maps that cannot outlast the node.

@@ -2,12 +2,14 @@ package call
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/core"
+	"github.com/meshnode/meshnode/internal/core/job/client"
 	"github.com/meshnode/meshnode/internal/core/pool/durable"
 	"github.com/meshnode/meshnode/internal/core/pool/value"
 	"github.com/meshnode/meshnode/internal/core/task/scope"
@@ -24,8 +26,9 @@ type Job[Out any] struct {
 }
 
 // Job returns the job with an ID, which any node may have submitted with any version of the function. The job's methods
-// fail with api.ErrInput if the ID is malformed, and with api.ErrUnknownJob if the mesh has no such call. All but Wait also
-// work on a job of SubmitAll.
+// fail with api.ErrInput if the ID is malformed, and with api.ErrUnknownJob if the mesh has no such call. If nodes that may
+// have it are out of reach, Wait waits for them, and the error of the other methods is api.ErrUnreachable too. All but Wait
+// also work on a job of SubmitAll.
 func (f *Func[In, Out]) Job(n Host, id string) *Job[Out] {
 	return &Job[Out]{ID: id, host: n, name: f.name}
 }
@@ -51,7 +54,15 @@ func (j *Job[Out]) find(ctx context.Context, wait bool) (*core.Node, *durable.Jo
 	if base := durable.BaseName(j.name); err == nil && (found == nil || durable.BaseName(found.Manifest.Func()) != base) {
 		err = fmt.Errorf("%w: %s is not a call of %s", api.ErrUnknownJob, j.ID, base)
 	}
-	return c, found, err
+	return c, found, markOutage(err)
+}
+
+// markOutage adds api.ErrUnreachable to the error for a job that is unknown only to the nodes within reach.
+func markOutage(err error) error {
+	if errors.Is(err, cause.ErrCutOff) || client.IsInconclusive(err) {
+		return cause.Mark(err, api.ErrUnreachable)
+	}
+	return err
 }
 
 // Wait returns the call's value once three nodes have it. It outlasts an outage, and canceling ctx does not cancel the
@@ -112,7 +123,7 @@ func (j *Job[Out]) Cancel(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return c.Jobs.Cancel(ctx, found.ID)
+	return markOutage(c.Jobs.Cancel(ctx, found.ID))
 }
 
 // Retry submits a job that has failed or was canceled once more, and returns the new job. That has the same item and
@@ -129,7 +140,7 @@ func (j *Job[Out]) Retry(ctx context.Context) (*Job[Out], error) {
 	}
 	retried, err := c.Durable.Retry(ctx, found, j.name)
 	if err != nil {
-		return nil, fmt.Errorf("retrying %s: %w", j.name, err)
+		return nil, fmt.Errorf("retrying %s: %w", j.name, markOutage(err))
 	}
 	return &Job[Out]{ID: retried.Job.String(), host: j.host, name: j.name, all: j.all}, nil
 }
@@ -154,5 +165,5 @@ func (j *Job[Out]) Progress(ctx context.Context) (Progress, error) {
 	if found.IsMap() {
 		p.Done, p.Total = int64(st.ItemsDone), int64(st.Items)
 	}
-	return p, err
+	return p, markOutage(err)
 }

@@ -64,8 +64,8 @@ func TestImportsPointDown(t *testing.T) {
 				t.Errorf("%s imports %s, which is in a higher layer", s.name, dir)
 			case under(s.dir(), "internal/feature") && under(dir, "internal/compat"):
 				t.Errorf("%s imports %s: a feature must not depend on the imitation of another tool", s.name, dir)
-			case under(s.dir(), "examples") && !under(dir, "examples", "node", "protocol"):
-				t.Errorf("%s imports %s: an example may use only node and protocol, as a user's program would", s.name, dir)
+			case under(s.dir(), "examples") && !under(dir, "examples", "node", "api", "protocol"):
+				t.Errorf("%s imports %s: an example may use only node, api and protocol, as a user's program would", s.name, dir)
 			case under(s.dir(), "storage") && under(dir, "scheduler"), under(s.dir(), "scheduler") && under(dir, "storage"):
 				t.Errorf("%s imports %s: storage and scheduler must be independent", s.name, dir)
 			}

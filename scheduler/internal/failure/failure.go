@@ -54,6 +54,12 @@ func FaultOf(run *protocol.Failure) Fault {
 	return Node
 }
 
+// MayBeFatal reports whether Judge could give up a task because of a failed run. It is false for an attempt after which
+// the worker has announced another.
+func MayBeFatal(run *protocol.Failure) bool {
+	return FaultOf(run) != Program || run.Kind.Deterministic()
+}
+
 // Attempts counts the failures of a task's program among its failed runs.
 func Attempts(runs []*protocol.Fact) int {
 	return count(runs, func(f *protocol.Fact) bool { return FaultOf(f.Run) == Program })

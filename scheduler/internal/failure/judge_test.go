@@ -20,6 +20,7 @@ var kinds = map[string]protocol.Failure{
 	"input":  {Kind: protocol.FailInput},
 	"alone":  {Kind: protocol.FailHost, Code: protocol.TryAgain, Crash: protocol.CrashAlone},
 	"shared": {Kind: protocol.FailHost, Code: protocol.TryAgain, Crash: protocol.CrashShared},
+	"exited": {Kind: protocol.FailHost, Code: protocol.TryAgain, Crash: protocol.CrashUnexplained},
 }
 
 // runsOf parses words of the form NODE:KIND.
@@ -59,10 +60,11 @@ func TestJudge(t *testing.T) {
 		"two crashes":               {runs: "a:shared a:shared a:alone b:alone"},
 		"three crashes":             {runs: "a:alone a:alone b:alone", tries: 25, wantFatal: true},
 		"never alone":               {runs: strings.Repeat("a:shared ", maxSharedCrashes), wantFatal: true},
+		"exits without a report":    {runs: strings.Repeat("a:exited ", 2*maxSharedCrashes), tries: 2},
 		"a released job":            {runs: "a:exit b:exit", tries: 9, released: true, wantFatal: true},
 		"a released job's wait":     {runs: "a:exit a:exit a:exit", released: true, wantPatient: patienceBackoff.First},
 	} {
-		m := &protocol.Manifest{Level: protocol.CurrentLevel, Policy: protocol.Policy{Tries: c.tries}}
+		m := &protocol.Manifest{Level: protocol.CurrentLevel, Policy: protocol.Policy{Tries: c.tries}, Stages: []protocol.Stage{{}}}
 		if c.released {
 			m.Level = 0
 		}
@@ -76,6 +78,15 @@ func TestJudge(t *testing.T) {
 		hasRightPatience := c.wantPatient == 0 || r.Patience == c.wantPatient
 		if (r.Fatal != nil) != c.wantFatal || r.Spent != c.wantSpent || r.Delay != c.wantDelay || !hasRightPatience {
 			t.Errorf("%s: got %+v", name, r)
+		}
+	}
+}
+
+func TestExitsDelayAndIsolate(t *testing.T) {
+	for exits, want := range map[int]time.Duration{0: 0, 1: 0, 2: time.Second, 5: 8 * time.Second, 100: 2 * time.Hour} {
+		runs := runsOf("a:again " + strings.Repeat("a:exited ", exits))
+		if got := CrashDelay(runs); got != want || IsSuspect(runs) != (exits > 1) {
+			t.Errorf("after %d exits, the delay is %v, and the task is a suspect: %t", exits, got, IsSuspect(runs))
 		}
 	}
 }

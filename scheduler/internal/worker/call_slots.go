@@ -60,6 +60,8 @@ type Caller struct {
 	Depth  int
 	// InProcess means that its handlers are Go functions, which end with the node.
 	InProcess bool
+	// IsLocal means that it is a session of this node.
+	IsLocal bool
 }
 
 // family identifies the callers that share slots as one: a session, and all that its calls have opened.
@@ -118,7 +120,7 @@ func (w *Worker) SlotWanted(now time.Time, id uint64) bool {
 		return true
 	}
 	s := w.calls.held[at]
-	if w.barsCall(s) || slices.ContainsFunc(w.calls.waiting, func(x callSlot) bool { return x.by.precedes(s.by) }) {
+	if w.parents.drainBarsCall(s) || slices.ContainsFunc(w.calls.waiting, func(x callSlot) bool { return x.by.precedes(s.by) }) {
 		return true
 	}
 	had := now.Sub(s.since)
@@ -148,13 +150,10 @@ func (w *Worker) RunningFuncs() (n int) {
 	return n
 }
 
-// barsCall reports whether a drain keeps a handler from beginning another call.
-func (w *Worker) barsCall(s callSlot) bool { return s.by.InProcess && w.drainBars(s.by.Depth) }
-
 // grant gives free slots to waiting handlers.
 func (w *Worker) grant(now time.Time) []effect.Effect {
 	if w.draining || len(w.calls.barred) > 0 {
-		w.calls.bar(w.barsCall)
+		w.calls.bar(w.parents.drainBarsCall)
 	}
 	if len(w.queue) == 0 {
 		w.calls.setOwed(false)

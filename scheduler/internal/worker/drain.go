@@ -20,11 +20,6 @@ func (w *Worker) Drain(running bool) []effect.Effect {
 	return w.vacate(func(x *workItem) bool { return running || x.yielded || x.backsOff || x.givesWay() })
 }
 
-// drainBars reports whether a drain keeps out new work of the given depth.
-func (w *Worker) drainBars(depth int) bool {
-	return w.draining && (w.stopping || !w.parents.waitAbove(depth))
-}
-
 // vacate returns the queued tasks, and stops and returns the matching ones that have started. A script
 // is returned only when it has ended, so that its next run finds the checkpoint that it saves meanwhile.
 func (w *Worker) vacate(match func(*workItem) bool) []effect.Effect {
@@ -62,9 +57,6 @@ func (w *Worker) emptyQueue() *returns {
 
 // Undrain makes the worker accept tasks again.
 func (w *Worker) Undrain() { w.draining = false }
-
-// Fill starts the work that can start. The caller must call it after Undrain, for the calls that have waited.
-func (w *Worker) Fill(now time.Time) []effect.Effect { return w.fill(now) }
 
 // Held returns the number of tasks that are running, or finished but not yet reported.
 func (w *Worker) Held() int { return len(w.running) + len(w.ending) }
@@ -130,11 +122,10 @@ func (w *Worker) SetRoom(why string) []effect.Effect {
 	return w.emptyQueue().effects()
 }
 
-// accepts reports whether the worker accepts new tasks.
-func (w *Worker) accepts() bool { return w.acceptsAt(0) }
-
-// acceptsAt is accepts for tasks of the given depth.
-func (w *Worker) acceptsAt(depth int) bool { return !w.drainBars(depth) && !w.rests() && w.full == "" }
+// accepts reports whether the worker accepts new tasks of the given depth.
+func (w *Worker) accepts(depth int) bool {
+	return !w.parents.drainBars(depth) && !w.rests() && w.full == ""
+}
 
 // rests reports whether the worker accepts no calls either.
 func (w *Worker) rests() bool { return w.paused || w.held }

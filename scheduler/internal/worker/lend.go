@@ -76,13 +76,6 @@ func (p parents) holdBack(t *ticket) bool {
 	return p.count(isAlike) >= limit || p.count(isSibling) >= maxBackingOff
 }
 
-// waitAbove reports whether a task or a call waits for subtasks, which may have the given depth.
-func (p parents) waitAbove(depth int) bool {
-	isTaskAbove := func(x *workItem) bool { return !x.backsOff && x.turn.Depth < depth }
-	isCallAbove := func(s callSlot) bool { return s.lent && s.by.Depth < depth }
-	return p.count(isTaskAbove) > 0 || slices.ContainsFunc(p.w.calls.held, isCallAbove)
-}
-
 // block reports whether a request needs what the parents hold. It must then keep no room from
 // others, because those may be the subtasks without which nothing ends.
 func (p parents) block(r alloc.Request) bool {
@@ -108,4 +101,25 @@ func (p parents) block(r alloc.Request) bool {
 	}
 	_, fits := pool.Find(r)
 	return !fits
+}
+
+// drainBars reports whether a drain keeps out new work of the given depth. It lets in what a parent may be waiting for.
+func (p parents) drainBars(depth int) bool {
+	return p.w.draining && !p.anyWaits(func(_ Caller, parentDepth int) bool { return parentDepth < depth })
+}
+
+// drainBarsCall reports whether a drain keeps a handler from beginning another call. A pool does not know its depth, so
+// one of this node may belong to any other function that waits here.
+func (p parents) drainBarsCall(s callSlot) bool {
+	if !s.by.InProcess || !p.drainBars(s.by.Depth) {
+		return false
+	}
+	return !s.by.IsLocal || !p.anyWaits(func(parent Caller, _ int) bool { return parent.family() != s.by.family() })
+}
+
+// anyWaits reports whether a matching task or call waits for subtasks, and is allowed to finish. A task has the zero Caller.
+func (p parents) anyWaits(match func(by Caller, depth int) bool) bool {
+	isTask := func(x *workItem) bool { return !x.backsOff && match(Caller{}, x.turn.Depth) }
+	isCall := func(s callSlot) bool { return s.lent && match(s.by, s.by.Depth) }
+	return !p.w.stopping && (p.count(isTask) > 0 || slices.ContainsFunc(p.w.calls.held, isCall))
 }

@@ -23,7 +23,7 @@ const (
 
 // keepRoom reserves the room of a replica that is about to end, for its own service or for another version.
 func (w *Worker) keepRoom(now time.Time, x *workItem, service protocol.CID) {
-	if !w.accepts() || x.yielded || len(w.reserved) >= maxReservations {
+	if !w.accepts(0) || x.yielded || len(w.reserved) >= maxReservations {
 		return
 	}
 	d := w.sizer.demandOfTask(x)

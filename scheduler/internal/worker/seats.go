@@ -112,7 +112,7 @@ func (s *seating) add(now time.Time, coordinator peer.ID, st *seat, x workItem) 
 		return false
 	}
 	delete(w.reserved, id)
-	if !w.accepts() {
+	if !w.accepts(0) {
 		return false
 	}
 	x.job = st.job

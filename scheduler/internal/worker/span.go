@@ -93,7 +93,7 @@ func (w *Worker) Recalled(now time.Time, job protocol.CID, k protocol.Key) []eff
 		x.leaving = false
 		w.queue = insert(w.queue, x)
 	}
-	if !w.accepts() {
+	if !w.accepts(0) {
 		return w.emptyQueue().effects()
 	}
 	return append(w.fill(now), w.feedLifelines(now)...)

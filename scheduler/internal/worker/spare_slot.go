@@ -29,7 +29,7 @@ func (w *Worker) canBidSpareSlot() bool { return w.hasSpareSlot() && len(w.reser
 // wakeForSpareSlot wakes the coordinator of the first built-in task that waits, if it could have the spare slot.
 func (w *Worker) wakeForSpareSlot(now time.Time) []effect.Effect {
 	l := &w.waitlist
-	if l.builtins == 0 || !w.accepts() || !w.canBidSpareSlot() {
+	if l.builtins == 0 || !w.accepts(0) || !w.canBidSpareSlot() {
 		return nil
 	}
 	at := slices.IndexFunc(l.tickets, func(t *ticket) bool { return t.builtin && !l.silent[t.coordinator] && !w.holdsBack(now, t) })

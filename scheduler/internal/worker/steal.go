@@ -128,7 +128,7 @@ func (w *Worker) Tick(now time.Time, self peer.ID, nodes []member.Node, has prot
 	w.thief.expire(now)
 	out := append(w.fill(now), w.recall(func(x *workItem) bool { return now.Sub(x.started) >= spanTimeout })...)
 	out = append(out, w.evictReplicas(now, self, nodes)...)
-	if !w.accepts() || len(w.declined) > 0 { // a thief cannot choose the jobs that it gets
+	if !w.accepts(0) || len(w.declined) > 0 { // a thief cannot choose the jobs that it gets
 		return out
 	}
 	if !w.thief.mayAsk(now) || !w.idle() {
@@ -273,7 +273,7 @@ func (w *Worker) Looted(now time.Time, from peer.ID, m *protocol.Loot, needs fun
 			stolen.Tasks = append(stolen.Tasks, a.Task)
 		}
 	}
-	if !w.accepts() { // the victim stops claiming them once they have a new holder
+	if !w.accepts(0) { // the victim stops claiming them once they have a new holder
 		return append([]effect.Effect{stolen}, w.returned(m.Job, m.Tasks)...)
 	}
 	return append([]effect.Effect{stolen}, w.take(now, m.Job, m.Tasks, m.Common, m.Turn, needs)...)

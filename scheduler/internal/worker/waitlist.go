@@ -214,7 +214,7 @@ func (f *forecast) wakeAll(tickets []*ticket) (out []effect.Effect) {
 		if f.settled() {
 			break
 		}
-		passedOver := l.silent[t.coordinator] || !w.acceptsAt(t.turn.Depth) || w.holdsBack(now, t)
+		passedOver := l.silent[t.coordinator] || !w.accepts(t.turn.Depth) || w.holdsBack(now, t)
 		if t.lease == nil && passedOver {
 			continue
 		}
@@ -309,10 +309,11 @@ func (l *waitlist) ticketsOf(job protocol.CID) []*ticket {
 	return slices.DeleteFunc(both, func(t *ticket) bool { return t == nil })
 }
 
-// Waiting reports whether the worker has tickets or seats, or may have to preempt. The caller must then call
+// Waiting reports whether the worker has tickets, seats or barred calls, or may have to preempt. The caller must then call
 // Tick regularly, even if it knows of no open job.
 func (w *Worker) Waiting() bool {
-	return len(w.waitlist.tickets) > 0 || len(w.seats.list) > 0 || w.preempt.isContested()
+	waiting := len(w.waitlist.tickets) + len(w.seats.list) + len(w.calls.barred)
+	return waiting > 0 || w.preempt.isContested()
 }
 
 // Usage returns the resources that running tasks and pool workers have reserved.

@@ -162,7 +162,7 @@ func (w *Worker) Offered(now time.Time, from peer.ID, o *protocol.Offer, missing
 	if w.paused {
 		refusal = member.PauseRefusal
 	}
-	if w.drainBars(o.Turn.Depth) {
+	if w.parents.drainBars(o.Turn.Depth) {
 		refusal = member.DrainRefusal
 	}
 	o = markPreemptible(o)
@@ -236,7 +236,7 @@ func (w *Worker) Awarded(now time.Time, from peer.ID, a *protocol.Award, needs f
 		}
 	}
 	w.reserved.awarded(from, a)
-	if !w.acceptsAt(a.Turn.Depth) {
+	if !w.accepts(a.Turn.Depth) {
 		return w.returned(a.Job, a.Tasks)
 	}
 	return w.take(now, a.Job, a.Tasks, a.Common, a.Turn, needs)

@@ -38,7 +38,7 @@ Columns:
   Excess   seconds by which meshnode exceeds the time that this rival's target allows
   Held     the part of Time from the job's commit until its result is known
   Query    in the sql cases, the part of DuckDB's Time after its start-up
-  Calls    in go-durable, the part of Time until all calls have run
+  Calls    in the go-durable cases, the part of Time until all calls have run
   Archive  there, the part that is the nodes' CPU time in the next 7 s, while they archive jobs
   Collect  there, the part for collecting garbage; for River, a vacuum and a checkpoint
   CPU      CPU seconds of the whole command, including its start-up, and of the nodes and tasks
@@ -134,7 +134,7 @@ func (o *options) canLoseProcess() bool {
 
 func allRaces() []race {
 	return slices.Concat(races, flowRaces(), loopRaces, partRaces, transferRaces(), []race{spreadRace, spreadSQLRace},
-		environmentRaces, []race{editRace, queueRace})
+		environmentRaces, []race{editRace, queueRace, bulkQueueRace})
 }
 
 // cases returns the races as cases of the harness.

@@ -125,7 +125,7 @@ func TestDormantJobsNeedNoHeartbeats(t *testing.T) {
 	m.Schedule.Begin, m.RunUntil = epoch.Add(time.Hour), epoch.Add(2*time.Hour)
 	b.SetMembers(epoch, []peer.ID{"a", "b"}, nil)
 	for i := range 20 {
-		b.Park(epoch, jobID(i), PlaceOf(m).Parked(epoch, m, scheduler.Obstacle{Until: m.Schedule.Begin}))
+		b.Park(epoch, jobID(i), PlaceOf(m).Parked(epoch, m, scheduler.Obstacle{Until: m.Schedule.Begin, IsStart: true}))
 	}
 	later := epoch.Add(time.Minute)
 	if b.Tick(later, later, time.Second) || b.Busy(later) || len(b.Followers(later)) > 0 {

@@ -171,7 +171,6 @@ func (e *Engine) Drain(ctx context.Context, all bool) error {
 func (e *Engine) Undrain(ctx context.Context) error {
 	return e.do(ctx, func(now time.Time) {
 		e.loop.worker.Undrain()
-		e.loop.perform(now, e.loop.worker.Fill(now))
 		e.loop.refresh(now)
 	})
 }

@@ -24,6 +24,7 @@ type Slot struct {
 // NewSlot returns a slot that has not been requested yet.
 func (e *Engine) NewSlot(caller scheduler.Caller, immediate bool) *Slot {
 	caller.Account = e.Cluster.People().Account(caller.Peer)
+	caller.IsLocal = caller.Peer == e.id
 	return &Slot{loop: e.loop, id: rand.Uint64(), caller: caller, immediate: immediate}
 }
 

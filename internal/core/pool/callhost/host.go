@@ -53,10 +53,12 @@ type Config struct {
 	Runner   *task.Runner
 	Secrets  *secret.Store
 	NewSlot  func(caller scheduler.Caller, immediate bool) *engine.Slot
-	Group    *lifetime.Group
-	Logger   *slog.Logger
-	Dir      string          // the node's directory, in which workers find its socket
-	Stat     submit.StatFunc // finds the directories that workers mount
+	// IsWorking reports whether the node runs a task or a function's call.
+	IsWorking func() bool
+	Group     *lifetime.Group
+	Logger    *slog.Logger
+	Dir       string          // the node's directory, in which workers find its socket
+	Stat      submit.StatFunc // finds the directories that workers mount
 }
 
 // Commands runs the workers that are not Go functions.
@@ -188,7 +190,7 @@ func (h *Host) Lease(from peer.ID, e *protocol.Engage, slot calls.Slot) (calls.L
 func (h *Host) admit(from peer.ID, e *protocol.Engage) error {
 	c := h.cfg.Cluster
 	self := scheduler.Node{ID: c.ID(), Has: c.Capabilities(), Draining: c.Leaving(), NoWork: !c.HasRole(c.ID(), protocol.RoleWork)}
-	if from == c.ID() && isSubtask(e.Program.Kind, e.Depth) {
+	if self.Draining && from == c.ID() && h.mayBeSubtask(e.Program.Kind) {
 		self.Draining = false
 	}
 	self.NoSubmit = !c.HasRole(c.ID(), protocol.RoleSubmit)
@@ -204,8 +206,11 @@ func (h *Host) admit(from peer.ID, e *protocol.Engage) error {
 	return nil
 }
 
-// isSubtask reports whether a Go function calls another. Its own node serves it even during a drain, which waits for it.
-func isSubtask(kind protocol.ProgramKind, depth int) bool { return kind == protocol.Func && depth > 0 }
+// mayBeSubtask reports whether a session of this node may have been opened by a function that runs here. The node then serves
+// it even during a drain, which waits for that function.
+func (h *Host) mayBeSubtask(kind protocol.ProgramKind) bool {
+	return kind == protocol.Func && h.cfg.IsWorking()
+}
 
 // Start implements calls.Host.
 func (h *Host) Start(ctx context.Context, from peer.ID, e *protocol.Engage, granted calls.Slot, to calls.Observer) (calls.Program, error) {

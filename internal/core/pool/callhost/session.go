@@ -112,7 +112,7 @@ func (h *Host) open(ctx context.Context, hold *storage.Hold, spec api.CallSpec, 
 		return nil, err
 	}
 	m := &sessionMesh{host: h, cluster: h.cfg.Cluster, only: spec.Node, needs: needsOf(program, spec.Reserve),
-		leases: calls.NeedsLease(spec.Reserve), inside: inside, isSubtask: isSubtask(program.Kind, scope.Of(ctx).Depth)}
+		leases: calls.NeedsLease(spec.Reserve), inside: inside, kind: program.Kind}
 	m.needs.Labels = slices.Concat(m.needs.Labels, spec.Require)
 	m.needs = withConfinement(m.needs, confinement)
 	h.cfg.Cluster.Discover(ctx)
@@ -205,9 +205,8 @@ type sessionMesh struct {
 	needs   protocol.Needs
 	leases  bool         // a worker needs more than one slot
 	inside  *engine.Slot // the caller's own slot, or nil
+	kind    protocol.ProgramKind
 	loans   loans
-
-	isSubtask bool
 }
 
 // Places implements calls.Mesh. This node comes first.
@@ -228,7 +227,7 @@ func (m *sessionMesh) Places() ([]calls.Node, error) {
 			continue
 		}
 		n := m.cluster.Node(member)
-		if member.Self && m.isSubtask {
+		if member.Self && n.Draining && m.host.mayBeSubtask(m.kind) {
 			n.Draining = false
 		}
 		place := calls.Node{ID: member.ID, Name: member.Name, Slots: n.Slots, Paused: n.Paused, Load: max(n.Load, m.host.engage(member.ID, 0))}

@@ -4,8 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/core/job/jobquery"
 	"github.com/meshnode/meshnode/internal/core/pool/mapfunc"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -58,8 +60,32 @@ func (s *Service) Retry(ctx context.Context, j *Job, name string) (out api.Retri
 	}
 
 	out.Replaced = []string{}
+	switch earlier, err := s.remoteRetry(ctx, j); {
+	case err != nil:
+		return api.Retried{}, err
+	case earlier.Job.Defined() && earlier.Name != name:
+		return api.Retried{}, fmt.Errorf("%w: job %s has been replaced by job %s; retry that one instead", api.ErrInput, j.ID, earlier.Job)
+	case earlier.Job.Defined():
+		out.Job = earlier.Job
+		return out, nil
+	}
 	out.Job, err = s.submit(ctx, r)
 	return out, err
+}
+
+// remoteRetry returns a retry of j that another region has made, or the zero value. Each region has its own keys, so
+// only a search finds that.
+func (s *Service) remoteRetry(ctx context.Context, j *Job) (api.JobStatus, error) {
+	if len(s.Cluster.RegionContacts()) == 0 {
+		return api.JobStatus{}, nil
+	}
+	list, err := s.Jobs.List(ctx, jobquery.Query{Filter: protocol.JobFilter{RetryOf: j.ID}})
+	for _, st := range slices.Backward(list.Jobs) {
+		if !s.Cluster.IsLocal(st.Region) {
+			return st, nil
+		}
+	}
+	return api.JobStatus{}, err
 }
 
 // unfinished returns the entries for the retry of a map, and the number of those that call the function again.
@@ -87,6 +113,15 @@ func (s *Service) unfinished(ctx context.Context, j *Job, st protocol.JobState) 
 
 // retriedBy returns the job that has retried j, or the zero CID.
 func (s *Service) retriedBy(ctx context.Context, j *Job) (protocol.CID, error) {
+	if job, err := s.localRetry(ctx, j); job.Defined() || err != nil {
+		return job, err
+	}
+	st, err := s.remoteRetry(ctx, j)
+	return st.Job, err
+}
+
+// localRetry is retriedBy for this region.
+func (s *Service) localRetry(ctx context.Context, j *Job) (protocol.CID, error) {
 	entry, err := s.Entries.Read(ctx, j.retryEntry())
 	recorded, isRecorded := entry.KeyedJob()
 	job, replaced := protocol.JobID(recorded.Manifest), recorded.Replaces
