@@ -1,8 +1,8 @@
 // Package call hands typed Go functions to a mesh: one call as a durable background job, or many at once.
 //
-// The names that matter are [Define], [Funcs], [Func.Submit], [Func.Job], [Job.Wait], [Func.Map], [Key], [Permanent],
-// [Node] and [Put]. No name is here only for compatibility. Every machine runs this program, with a node of package
-// node or lite, and the first with an empty token:
+// The names that matter are [Define], [Funcs], [Func.Submit], [Func.Job], [Job.Wait], [Func.SubmitAll], [Func.Map],
+// [Func.List], [Key], [Backoff], [Permanent], [Node] and [Put]. No name is here only for compatibility. Every machine runs
+// this program, with a node of package node or lite, and the first with an empty token:
 //
 //	var double = call.Define("double@1", func(_ context.Context, x int) (int, error) { return 2 * x, nil })
 //

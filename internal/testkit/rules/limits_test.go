@@ -186,6 +186,7 @@ var limitConstants = map[string]string{
 	"Among those, services, schedules, running jobs, and jobs with an older coordinator": "engine.maxJobs",
 	"An encoded item of a Go function":                                                   "protocol.MaxCall",
 	"The encoded values of one call":                                                     "protocol.MaxReply",
+	"Items of one `SubmitAll`":                                                           "durable.MaxItems",
 	"The key of a call":                                                                  "call.maxKey",
 	"Jobs that wait for subtasks, for each slot and depth":                               "worker.maxLentPerSlot",
 	"A node's own pools and maps, with their workers on that node":                       "callhost.maxOwn",
