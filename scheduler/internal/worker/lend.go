@@ -46,10 +46,12 @@ func (w *Worker) BackOff(now time.Time, job protocol.CID, k protocol.Key, waits 
 }
 
 // Lent returns the number of running tasks that wait for subtasks or for their next attempts.
-func (w *Worker) Lent() int { return w.parents.count(func(*workItem) bool { return true }) }
+func (w *Worker) Lent() int { return w.parents.total() }
 
 // parents answers questions about the tasks and calls of one worker that wait for subtasks.
 type parents struct{ w *Worker }
+
+func (p parents) total() int { return p.count(func(*workItem) bool { return true }) }
 
 // count returns the number of matching tasks that have lent their slots.
 func (p parents) count(match func(*workItem) bool) (n int) {

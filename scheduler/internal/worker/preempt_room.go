@@ -77,7 +77,7 @@ func (p *preemption) hasLostRoom(x *workItem, fits bool) bool {
 	if !x.givesWay() {
 		return false
 	}
-	return p.othersWait() || !fits && p.w.hasSpareSlot()
+	return p.othersWait() || !fits && p.w.spare.exists()
 }
 
 // memory returns the bytes that preemptible scripts have reserved.
@@ -96,7 +96,7 @@ func (p *preemption) couldFree(d demand) bool {
 	return free && p.inUse()
 }
 
-// advance is like advanceBuiltin for the first task that fits beside those that wait for scripts to stop.
+// advance is like spareSlot.advance for the first task that fits beside those that wait for scripts to stop.
 func (p *preemption) advance() (alloc.Grant, bool) {
 	w := p.w
 	if !p.inUse() || len(w.calls.waiting) > 0 {

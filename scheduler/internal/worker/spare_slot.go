@@ -13,8 +13,12 @@ import (
 // running, one starts even though all slots are taken or promised. Small means that it needs one slot,
 // and no memory that is in use. A node therefore exceeds its slots by at most one task.
 
-// hasSpareSlot reports whether programs use this node, and no built-in task does.
-func (w *Worker) hasSpareSlot() bool {
+// spareSlot applies that rule to one worker.
+type spareSlot struct{ w *Worker }
+
+// exists reports whether programs use this node, and no built-in task does.
+func (s spareSlot) exists() bool {
+	w := s.w
 	for i := range w.running {
 		if w.running[i].isBuiltin() {
 			return false
@@ -23,13 +27,14 @@ func (w *Worker) hasSpareSlot() bool {
 	return w.UsedSlots() > 0
 }
 
-// canBidSpareSlot reports whether the spare slot is free, and no open bid may have promised it.
-func (w *Worker) canBidSpareSlot() bool { return w.hasSpareSlot() && len(w.reserved) == 0 }
+// canBid reports whether the spare slot is free, and no open bid may have promised it.
+func (s spareSlot) canBid() bool { return s.exists() && len(s.w.reserved) == 0 }
 
-// wakeForSpareSlot wakes the coordinator of the first built-in task that waits, if it could have the spare slot.
-func (w *Worker) wakeForSpareSlot(now time.Time) []effect.Effect {
+// wake wakes the coordinator of the first built-in task that waits, if it could have the spare slot.
+func (s spareSlot) wake(now time.Time) []effect.Effect {
+	w := s.w
 	l := &w.waitlist
-	if l.builtins == 0 || !w.accepts(0) || !w.canBidSpareSlot() {
+	if l.builtins == 0 || !w.accepts(0) || !s.canBid() {
 		return nil
 	}
 	at := slices.IndexFunc(l.tickets, func(t *ticket) bool { return t.builtin && !l.silent[t.coordinator] && !w.holdsBack(now, t) })
@@ -40,10 +45,11 @@ func (w *Worker) wakeForSpareSlot(now time.Time) []effect.Effect {
 	return []effect.Effect{effect.Send{To: t.coordinator, Message: t.wake(now)}}
 }
 
-// advanceBuiltin moves the first task that can start in the spare slot to the head of the queue, and
+// advance moves the first task that can start in the spare slot to the head of the queue, and
 // returns its grant. It reports false if there is no such task.
-func (w *Worker) advanceBuiltin() (alloc.Grant, bool) {
-	if !w.hasSpareSlot() {
+func (s spareSlot) advance() (alloc.Grant, bool) {
+	w := s.w
+	if !s.exists() {
 		return alloc.Grant{}, false
 	}
 	for i := range w.queue {

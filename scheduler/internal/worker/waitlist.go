@@ -84,7 +84,7 @@ func (w *Worker) admit(now time.Time, from peer.ID, o *protocol.Offer, d demand,
 		bid.Tasks = max(starting, queueRoom)
 	}
 	mayUseSpare := t.builtin && !isHeldBack
-	if bid.Tasks == 0 && mayUseSpare && w.canBidSpareSlot() {
+	if bid.Tasks == 0 && mayUseSpare && w.spare.canBid() {
 		bid.Tasks = 1
 		bid.Start = leadTime // so that an idle node is preferred
 	}
@@ -193,7 +193,7 @@ func (w *Worker) serveWaitlist(now time.Time) []effect.Effect {
 	out := f.wakeAll(l.ordinary())
 	l.slotsHeld = f.slotsHeld || f.cores <= 0
 	f.keepHolderFirst()
-	out = append(out, w.wakeForSpareSlot(now)...)
+	out = append(out, w.spare.wake(now)...)
 	if l.preemptible > 0 {
 		f = f.leftover()
 		out = append(out, f.wakeAll(l.tickets[len(l.ordinary()):])...)

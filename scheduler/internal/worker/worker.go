@@ -77,6 +77,7 @@ type Worker struct {
 	preempt  preemption
 	suspects suspects
 	parents  parents
+	spare    spareSlot
 	leases   map[uint64]*lease
 	thief    thief
 	lifeline []lifeline
@@ -141,6 +142,7 @@ func NewWorkerWith(has protocol.Needs, rng *rand.Rand) *Worker {
 	w.preempt.w = w
 	w.suspects.w = w
 	w.parents.w = w
+	w.spare.w = w
 	return w
 }
 
@@ -318,7 +320,7 @@ func (w *Worker) fill(now time.Time) []effect.Effect {
 			continue
 		}
 		if !fits || w.calls.wideCallWaits() {
-			if grant, free = w.advanceBuiltin(); !free {
+			if grant, free = w.spare.advance(); !free {
 				grant, free = w.preempt.advance()
 			}
 			if !free {

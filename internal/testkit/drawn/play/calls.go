@@ -80,7 +80,10 @@ func (p *player) checkLists() {
 		}
 		var err error
 		agrees := isListed() || p.waitUntil(agreementTime, func() bool {
-			lists[n], err = p.listCalls(n)
+			ctx, cancel := context.WithTimeout(p.ctx, stuckAfter)
+			defer cancel()
+			lists[n], err = p.simulation.List(ctx, n.Name())
+			p.logf("  %s lists %d calls, with the error %v", n.Name(), len(lists[n]), err)
 			return err == nil && isListed()
 		})
 		if err != nil {
@@ -89,12 +92,4 @@ func (p *player) checkLists() {
 			p.fail(failures...)
 		}
 	}
-}
-
-func (p *player) listCalls(n *model.Node) ([]model.Listed, error) {
-	ctx, cancel := context.WithTimeout(p.ctx, stuckAfter)
-	defer cancel()
-	list, err := p.simulation.List(ctx, n.Name())
-	p.logf("  %s lists %d calls, with the error %v", n.Name(), len(list), err)
-	return list, err
 }
