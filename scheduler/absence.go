@@ -199,7 +199,7 @@ func (a *absence) hold(now time.Time) wait {
 	}
 
 	if a.needsMajority && a.role.acting && !a.isMajority(a.silentAfterTakeover(now)) {
-		const format = "node %s requires a majority of the storing nodes, and reaches none; the job continues when more are back"
+		const format = "node %s requires a majority of the storing nodes, and reaches too few; the job continues when more are back"
 		return wait{fmt.Sprintf(format, a.role.node), protocol.CauseAway}
 	}
 

@@ -46,6 +46,10 @@ func isSooner(k protocol.Key, due time.Time, other protocol.Key, otherDue time.T
 
 // awaitAttempt returns the wait of task k, which has used some attempts, until a time by the mesh's clock.
 func (p *Plan) awaitAttempt(k protocol.Key, spent int, due time.Time) wait {
+	if spent == 0 {
+		const format = "the process of a node keeps ending while it runs task %s; the next run is due at %s"
+		return wait{fmt.Sprintf(format, k, due.UTC().Format(time.RFC3339)), protocol.CauseOther}
+	}
 	const format = "task %s has failed; attempt %d of %d is due at %s"
 	tries := max(1, p.Manifest.Policy.Tries)
 	return wait{fmt.Sprintf(format, k, spent+1, tries, due.UTC().Format(time.RFC3339)), protocol.CauseOther}

@@ -29,6 +29,8 @@ type Node struct {
 	stop  func()        // closes leave once
 	ended chan struct{} // closed when Run has returned
 
+	shutdownTurn chan struct{} // holds a value during Shutdown
+
 	mu      sync.Mutex
 	started bool
 
@@ -45,6 +47,7 @@ func New(cfg Config) (*Node, error) {
 		return nil, err
 	}
 	n := &Node{Config: cfg, Group: lifetime.NewGroup(), leave: make(chan struct{}), ended: make(chan struct{})}
+	n.shutdownTurn = make(chan struct{}, 1)
 	n.stop = sync.OnceFunc(func() { close(n.leave) })
 	n.release = sync.OnceValue(n.closeServices)
 	if err := n.openServices(); err != nil {

@@ -23,9 +23,20 @@ const (
 // The node goes on as a coordinator until its own work has finished, because that work may need one for its subtasks, and
 // the node may be the only one. Only then does it hand over, as the daemon does when it stops.
 func (n *Node) Shutdown(ctx context.Context) error {
+	if host := HostOf(ctx); host != nil && Of(host) == n {
+		return fmt.Errorf("%w: Shutdown would wait for the function that calls it; use another goroutine and context", api.ErrInput)
+	}
 	select {
 	case <-n.Mesh.Ready():
 	default: // it has no work yet, and may never have run
+		return n.Close()
+	}
+
+	if !n.awaitShutdownTurn(ctx) {
+		return errors.Join(fmt.Errorf("the node has stopped before an earlier Shutdown had finished: %w", ctx.Err()), n.Close())
+	}
+	defer func() { <-n.shutdownTurn }()
+	if n.Group.Err() != nil {
 		return n.Close()
 	}
 
@@ -37,6 +48,21 @@ func (n *Node) Shutdown(ctx context.Context) error {
 		}
 	}
 	return errors.Join(err, n.Close())
+}
+
+// awaitShutdownTurn waits for any other Shutdown, whose handover a second one would cut short. It reports false if ctx ends first.
+func (n *Node) awaitShutdownTurn(ctx context.Context) bool {
+	select {
+	case n.shutdownTurn <- struct{}{}:
+		return true
+	default: // an idle node stops cleanly even if ctx has ended
+	}
+	select {
+	case n.shutdownTurn <- struct{}{}:
+		return true
+	case <-ctx.Done():
+		return false
+	}
 }
 
 // finishWork makes the worker take nothing new, and waits until its tasks and calls have ended, or the node has stopped.

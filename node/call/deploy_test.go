@@ -245,7 +245,11 @@ func TestMajority(t *testing.T) {
 		var ids []string
 		for x := waiting; x < waiting+2; x++ { // before and after the node has noticed
 			key := call.Key(fmt.Sprint(x))
+			began := time.Now()
 			ids = append(ids, must(f.Submit(ctx, net.Node(0), x, key))(t).ID)
+			if took := time.Since(began); took > 5*time.Second {
+				t.Errorf("a majority has needed %v to accept a key", took)
+			}
 			if _, err := f.Submit(ctx, net.Node(2), x, key); !errors.Is(err, api.ErrUnreachable) {
 				t.Errorf("a node that is cut off returns %v", err)
 			}
@@ -263,6 +267,54 @@ func TestMajority(t *testing.T) {
 			if runs.runs(x) != 1 {
 				t.Errorf("call %d has run %d times", x, runs.runs(x))
 			}
+		}
+	})
+}
+
+// TestRollingShutdownsRepeatNoItem restarts a coordinator while items finish on the other nodes.
+func TestRollingShutdownsRepeatNoItem(t *testing.T) {
+	var runs tally
+	f := call.Define("mail@1", func(ctx context.Context, x int) (int, error) {
+		return runs.add(ctx, x), nap(ctx, time.Duration(700+7*(x%29))*time.Millisecond)
+	})
+	simulateWith(t, testnet.Config{Nodes: 3, Slots: 4, Funcs: call.Funcs(f)}, func(t *testing.T, ctx context.Context, net *testnet.Net) {
+		items := upTo(250)
+		job := must(f.SubmitAll(ctx, net.Node(0), items))(t)
+		for round := range 2 * net.Len() {
+			time.Sleep(3 * time.Second)
+			n := net.Node(round % net.Len())
+			second := make(chan error)
+			go func() { second <- n.Shutdown(ctx) }()
+			if err := errors.Join(n.Shutdown(ctx), <-second); err != nil {
+				t.Fatal(err)
+			}
+			restart(t, ctx, net, round%net.Len())
+		}
+
+		must(f.JobAll(net.Node(0), job.ID).Wait(ctx))(t)
+		for _, x := range items {
+			if runs.runs(x) != 1 {
+				t.Errorf("item %d has run %d times", x, runs.runs(x))
+			}
+		}
+	})
+}
+
+func TestWaitEndsWithItsNode(t *testing.T) {
+	f := call.Define("stop@1", func(ctx context.Context, x int) (int, error) {
+		if err := call.Node(ctx).(*node.Node).Shutdown(ctx); !errors.Is(err, api.ErrInput) {
+			t.Errorf("a shutdown from within a function returns %v", err)
+		}
+		return 0, call.RetryAfter(time.Hour, errDown)
+	})
+	simulate(t, 2, []call.Definition{f}, func(t *testing.T, ctx context.Context, net *testnet.Net) {
+		n := net.Node(0)
+		job := must(f.Submit(ctx, n, 1))(t)
+		time.AfterFunc(10*time.Second, func() { _ = n.Close() })
+		limited, cancel := context.WithTimeout(ctx, 20*time.Second)
+		defer cancel()
+		if _, err := job.Wait(limited); err == nil || limited.Err() != nil {
+			t.Errorf("got %v", err)
 		}
 	})
 }

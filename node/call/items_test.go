@@ -43,6 +43,9 @@ func TestSubmitAllKeepsOtherValues(t *testing.T) {
 		job := must(f.SubmitAll(ctx, net.Node(0), items, call.Tries(2), call.Timeout(5*time.Second), call.Key("k")))(t)
 		values, err := f.JobAll(net.Node(1), job.ID).Wait(ctx)
 		failed, _ := errors.AsType[call.Errors](err)
+		if _, err := f.Job(net.Node(0), job.ID+"/1").Retry(ctx); !errors.Is(err, api.ErrInput) {
+			t.Errorf("retrying one item returns %v", err)
+		}
 		if want := []string{"a", "", "", "", "", "", "caf\xe9", "", job.ID + "/8"}; !slices.Equal(values, want) || len(failed) != 5 {
 			t.Fatalf("got %q and %v", values, err)
 		}

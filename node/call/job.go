@@ -57,6 +57,14 @@ func (j *Job[Out]) find(ctx context.Context, wait bool) (*core.Node, *durable.Jo
 	return c, found, markOutage(err)
 }
 
+// findWhole is find for an operation that would affect more than the one item which an ID may name.
+func (j *Job[Out]) findWhole(ctx context.Context) (*core.Node, *durable.Job, error) {
+	if job, _, isItem := strings.Cut(j.ID, "/"); isItem {
+		return nil, nil, fmt.Errorf("%w: %.100q is the ID of one item; for all items of its job, use %.100q", api.ErrInput, j.ID, job)
+	}
+	return j.find(ctx, false)
+}
+
 // markOutage adds api.ErrUnreachable to the error for a job that is unknown only to the nodes within reach.
 func markOutage(err error) error {
 	if errors.Is(err, cause.ErrCutOff) || client.IsInconclusive(err) {
@@ -119,7 +127,7 @@ func decodeValue[Out any](st api.JobStatus, encoded []byte) (Out, error) {
 // Cancel ends the job without a value, and cancels the context of its function. It fails with api.ErrEnded if the job has
 // ended.
 func (j *Job[Out]) Cancel(ctx context.Context) error {
-	c, found, err := j.find(ctx, false)
+	c, found, err := j.findWhole(ctx)
 	if err != nil {
 		return err
 	}
@@ -134,7 +142,7 @@ func (j *Job[Out]) Cancel(ctx context.Context) error {
 // A second Retry of j returns the same new job, on any node. It fails with api.ErrInput if that job has another version, or
 // has passed on the key by then.
 func (j *Job[Out]) Retry(ctx context.Context) (*Job[Out], error) {
-	c, found, err := j.find(ctx, false)
+	c, found, err := j.findWhole(ctx)
 	if err != nil {
 		return nil, err
 	}

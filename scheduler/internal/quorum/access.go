@@ -343,8 +343,9 @@ func (a *Access) step(now time.Time) []effect.Effect {
 	}
 	count := t.old + t.young
 	enough := len(a.replicas) > 0 && (t.old >= a.quorum() || count == len(a.replicas))
-	blockedByRefusal := !enough && t.refused > 0
-	if a.fixed && blockedByRefusal && now.Sub(a.asked) >= timing.HedgeDelay { // a silent replica is never replaced
+	// A silent replica is never replaced, so ask the others again. A young one catches up once it has been asked.
+	mayYetAgree := !enough && t.refused+t.young > 0
+	if a.fixed && mayYetAgree && now.Sub(a.asked) >= timing.HedgeDelay {
 		a.retry(now)
 		return nil
 	}

@@ -51,7 +51,8 @@ func (o Output) Fetch(ctx context.Context, c *localapi.Client, job protocol.CID,
 	if o.Node != "" {
 		return o.collectOnNode(ctx, c, st, stdout, stderr)
 	}
-	if isOneCall := st.Call != nil && st.Items == 0; isOneCall && o.Path == "" && Available(st) {
+	isOneCall := st.Call != nil && st.Items == 0
+	if isOneCall && o.Path == "" && Available(st) {
 		return o.printValue(ctx, c, job, stdout, stderr)
 	}
 	return p.collect(ctx, c, o, st, stdout, stderr)

@@ -6,6 +6,7 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/quantity"
+	"github.com/meshnode/meshnode/internal/base/termtext"
 	"github.com/meshnode/meshnode/internal/core/job/jobquery"
 	"github.com/meshnode/meshnode/internal/core/job/overview"
 	"github.com/meshnode/meshnode/protocol"
@@ -71,7 +72,7 @@ func (p dataflow) description(names Names) Description {
 		Order:    fmt.Sprintf("strategy %s, queue %s", st.Policy.Strategy, st.Policy.Queue),
 		Retries:  retriesText(st.Policy),
 		Repeated: repeatedFacts(st, names),
-		Trouble:  names.Replace(st.Error),
+		Trouble:  termtext.Escape(names.Replace(st.Error)),
 	}
 }
 

@@ -21,6 +21,7 @@ func (c *Client) Pages(ctx context.Context, filter protocol.JobFilter) iter.Seq2
 			return
 		}
 
+		offline := len(c.cluster.AllStoring()) - len(c.cluster.Storing()) // one that leaves later counts as silent
 		region, seen := c.lister.region(ctx), map[protocol.CID]bool{}
 		for !region.done {
 			s := &scan{query: jobquery.Query{Filter: filter, Limit: protocol.MaxJobsListed - 1}, after: region.horizon, sources: []*jobSource{region}}
@@ -37,20 +38,18 @@ func (c *Client) Pages(ctx context.Context, filter protocol.JobFilter) iter.Seq2
 				return
 			}
 		}
-		if err := c.checkGaps(ctx, region.silent); err != nil {
+		if err := c.checkGaps(ctx, offline+region.silent); err != nil {
 			yield(nil, err)
 		}
 	}
 }
 
 // checkGaps fails if a list may lack a job, because all nodes with a copy are offline or have not responded.
-func (c *Client) checkGaps(ctx context.Context, silent int) error {
+func (c *Client) checkGaps(ctx context.Context, missing int) error {
 	if err := cmp.Or(ctx.Err(), c.group.Err()); err != nil {
 		return err
 	}
-	all := len(c.cluster.AllStoring())
-	missing := silent + all - len(c.cluster.Storing())
-	if missing < min(all, protocol.DefaultCopies) {
+	if missing < min(len(c.cluster.AllStoring()), protocol.DefaultCopies) {
 		return nil
 	}
 	return cause.Reword(api.ErrUnreachable, fmt.Sprintf("the list may be incomplete, because %d nodes are offline or did not respond in time", missing))

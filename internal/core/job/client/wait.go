@@ -44,6 +44,9 @@ func (c *Client) Wait(ctx context.Context, job protocol.CID, report func(api.Job
 		}
 	}
 	for {
+		if err := c.group.Err(); err != nil {
+			return last, err
+		}
 		if err := c.crowd.poll(ctx, func() error { return t.follow(ctx, showsProgress) }); err != nil {
 			return last, err
 		}

@@ -242,6 +242,7 @@ func (l *loop) noteOpen(j *job) {
 // reassign updates a job's view of the nodes, and announces the job if its coordinators change.
 func (l *loop) reassign(now time.Time, j *job) {
 	if l.setNodes(now, j) {
+		l.dispatcher.replies.forget(j.plan.Job, j.coordinator.Stewards())
 		l.announce(j)
 	}
 }

@@ -92,7 +92,8 @@ func (e *Engine) missingBytes(ctx context.Context, inputs []protocol.Sized) int6
 // dispatcher passes messages to the state machines, and sends the replies. The loop owns it.
 //
 // It acknowledges records only while all records of their job are on disk. The worker gets only tasks
-// that the manifest has. A peer gets the receipts of a job at most once in replyEvery.
+// that the manifest has. A peer gets the receipts of a job at most once in replyEvery,
+// while its coordinators stay the same.
 type dispatcher struct {
 	*deps
 	loop    *loop

@@ -83,3 +83,11 @@ func (r *replyLimiter) record(now time.Time, to replyKey) {
 	}
 	r.last[to] = now
 }
+
+// forget lets some peers get the receipts of a job at once. One that has just become a coordinator lacks those that were
+// reported while it was none, and would otherwise offer their tasks again.
+func (r *replyLimiter) forget(job protocol.CID, peers []peer.ID) {
+	for _, id := range peers {
+		delete(r.last, replyKey{peer: id, job: job})
+	}
+}
