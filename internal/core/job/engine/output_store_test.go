@@ -39,7 +39,7 @@ func TestOutputWaitEnds(t *testing.T) {
 		store.Note = func(string) { notes++ }
 		_, err = store.Add(t.Context(), protocol.CodecRaw, make([]byte, 500))
 		want := scheduler.OutputWait(o.Manifest, 0, 0)
-		if took := time.Since(began); n.loop.spans.executor.Failure(o, err).Code != protocol.NoRoom || took.Round(time.Minute) != want || notes != 1 {
+		if took := time.Since(began); n.loop.spans.executor.Failure(&o, err).Code != protocol.NoRoom || took.Round(time.Minute) != want || notes != 1 {
 			t.Errorf("after %s and %d notes: %v; want a full store after %s and one note", took, notes, err, want)
 		}
 	})
