@@ -151,8 +151,8 @@ func (c *Client) isCutOff(ctx context.Context, job protocol.CID, coordinators []
 	return err == nil
 }
 
-// reachesHolders reports whether most of the nodes that would hold a job are live. Portable ones count only if no other
-// would, because they may be away for weeks.
+// reachesHolders reports whether at least half of the nodes that would hold a job are live. Portable ones count only if no
+// other would, because they may be away for weeks.
 func (c *Client) reachesHolders(job protocol.CID) bool {
 	portables := c.cluster.PortableCoordinators()
 	holders := portables.Stewards(job, protocol.DefaultCopies, c.cluster.AllStoring())
@@ -161,7 +161,7 @@ func (c *Client) reachesHolders(job protocol.CID) bool {
 	}
 	all, alive := len(holders), c.cluster.Alive()
 	absent := slices.DeleteFunc(holders, func(id peer.ID) bool { return slices.Contains(alive, id) })
-	return 2*len(absent) < all
+	return 2*len(absent) <= all
 }
 
 // mayReturn reports whether a member has been neither removed nor drained.
