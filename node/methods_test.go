@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"reflect"
 	"regexp"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -169,7 +170,7 @@ func TestMethodsReturnDocumentedErrors(t *testing.T) {
 		for of, value := range receivers(tt.n) {
 			for i := range value.NumMethod() {
 				name, f := of+"."+value.Type().Method(i).Name, value.Method(i)
-				if tt.n == live && (name == "Node.Close" || name == "Node.Kill" || name == "Node.Drain") {
+				if tt.n == live && slices.Contains([]string{"Node.Close", "Node.Kill", "Node.Drain", "Node.Shutdown"}, name) {
 					continue // it would stop the node during the other calls
 				}
 				called++

@@ -119,7 +119,7 @@ func TestBlame(t *testing.T) {
 }
 
 func TestFailureOfRankCountsAgainstItsNode(t *testing.T) {
-	m := &protocol.Manifest{Level: protocol.CurrentLevel, Ranks: protocol.Ranks{Nodes: 2}, Policy: protocol.Policy{Tries: 3}}
+	m := &protocol.Manifest{Level: protocol.CurrentLevel, Ranks: protocol.Ranks{Nodes: 2}, Policy: protocol.Policy{Tries: 3}, Stages: []protocol.Stage{{}}}
 	runs := runsOf("a:again")
 	runs[0].Run.Rank = "b"
 
