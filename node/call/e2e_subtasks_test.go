@@ -96,9 +96,9 @@ func TestParentsAndChildren(t *testing.T) {
 					t.Fatal(err)
 				}
 				waitFor(t, ctx, "canceling a job has stopped its child", func() bool { return running.Load() == 0 })
-				brief, cancel := context.WithTimeout(ctx, 5*time.Second)
-				defer cancel()
-				if _, err := parent.Map(brief, n, []int{endless}); !errors.Is(err, context.DeadlineExceeded) {
+				brief, cancel := context.WithCancel(ctx) // a timeout would spare a child that is a job
+				time.AfterFunc(5*time.Second, cancel)
+				if _, err := parent.Map(brief, n, []int{endless}); !errors.Is(err, context.Canceled) {
 					t.Errorf("an endless map gives %v", err)
 				}
 				waitFor(t, ctx, "canceling a map has stopped its child", func() bool { return running.Load() == 0 })
