@@ -24,7 +24,8 @@ func (t *claimTracker) heartbeat(now time.Time, from peer.ID, boot uint64, held 
 		t.claimedBy(now, from, boot, k, i < running)
 	}
 	return t.free(now, from, func(k protocol.Key, c claim) bool {
-		isOverdue := restarted || now.Sub(c.awarded) > t.plan.traits.Timeouts.Award
+		hasStopped := c.running && !c.stopped.IsZero()
+		isOverdue := restarted || hasStopped || now.Sub(c.awarded) > t.plan.traits.Timeouts.Award
 		return !holds[k] && isOverdue && !t.awaitsAdoption(c)
 	}, "its node no longer holds it")
 }

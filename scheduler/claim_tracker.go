@@ -236,6 +236,9 @@ func (t *claimTracker) free(now time.Time, of peer.ID, match func(protocol.Key, 
 		for _, k := range claims.matching(of, match) {
 			c := claims.of[k]
 			claims.drop(k)
+			if t.plan.withdrawn(k) { // nothing is lost, and its node is not to blame
+				continue
+			}
 			if !c.running && !c.awarded.IsZero() {
 				never[c.by] = true
 			}

@@ -20,7 +20,8 @@ type heartbeater struct {
 	loop     *loop
 	sent     time.Time // of the last round
 	lists    jobLists
-	firstJob int // the index of the job with which the next round begins
+	firstJob int       // the index of the job with which the next round begins
+	owed     []peer.ID // see owe
 
 	coordinated pingRound // has only the lists of jobs
 	version     uint64    // of the open jobs in those lists
@@ -31,17 +32,26 @@ type heartbeater struct {
 // is alive and what it holds.
 func (hb *heartbeater) sendAll(now time.Time) {
 	out := pingRound{}
+	for _, id := range hb.owed {
+		out.to(id)
+	}
+	hb.owed = nil
+
 	claims, progress := hb.loop.worker.Claims(now), hb.loop.spans.preparing.Progress()
 	for _, c := range claims { // running tasks of all jobs go before queued ones
 		hb.correctClock(c.Generations)
 		c.Progress = progress[c.Job]
-		if j := hb.loop.jobs[c.Job]; j != nil && j.plan.Uncommitted() {
+		j := hb.loop.jobs[c.Job]
+		if j != nil && j.plan.Uncommitted() {
 			c.Fetching = hb.loop.spans.preparing.Fetching(now, c.Job)
 		}
 		for _, id := range hb.loop.coordinatorsOf(c.Job) {
 			running := c
 			running.Tasks = slices.Clone(c.Tasks[:c.Running])
 			out.to(id).addClaim(running)
+			if j != nil && j.plan.Manifest.Traits().Scripts {
+				hb.owe(id)
+			}
 		}
 	}
 	for _, c := range claims {
@@ -57,6 +67,14 @@ func (hb *heartbeater) sendAll(now time.Time) {
 		h.Clock = hb.Cluster.Clock.Local()
 		hb.lists.shorten(now, id, &h.Ping)
 		hb.loop.send(id, &h.Ping)
+	}
+}
+
+// owe makes the next round include a coordinator, even if this node then holds nothing. A run that was stopped has no
+// receipt, so only a heartbeat without it ends its claim before that expires, which takes over a minute for a script.
+func (hb *heartbeater) owe(coordinator peer.ID) {
+	if !slices.Contains(hb.owed, coordinator) {
+		hb.owed = append(hb.owed, coordinator)
 	}
 }
 

@@ -60,6 +60,20 @@ func TestHeartbeatsRotateThroughJobs(t *testing.T) {
 	})
 }
 
+// A node that has stopped its only task has nothing else to report, but its coordinator must learn of that.
+func TestCanceledTaskLosesItsClaimAtOnce(t *testing.T) {
+	withNode(t, func(t *testing.T, n *testNode) {
+		job := n.hangingJob(t)
+		canceled := time.Now()
+		must(t, n.jobs.Withdraw(t.Context(), job, protocol.Key{}))
+		await(t, "the job to end", func() bool { return n.State(t.Context(), job).State.Ended() })
+
+		if took := time.Since(canceled); took >= protocol.ClaimTTL-protocol.PingEvery { // in virtual time
+			t.Errorf("the job has ended after %v, when the claim expired", took)
+		}
+	})
+}
+
 func TestSuspendedNodeDoesNotCoordinateAtOnce(t *testing.T) {
 	clustertest.Run(t, func(t *testing.T) {
 		nodes := startMesh(t, 2).nodes

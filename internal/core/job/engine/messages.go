@@ -152,6 +152,9 @@ func (in *dispatcher) handle(now time.Time, from peer.ID, m protocol.Message) {
 	case *protocol.Release: // only a coordinator may cancel tasks
 		if j := in.loop.jobs[m.Job]; j != nil && slices.Contains(j.coordinator.Stewards(), from) {
 			in.loop.perform(now, in.loop.worker.Released(m))
+			if !m.Superseded { // the coordinator repeats such a request for as long as the claim lasts
+				in.loop.heartbeater.owe(from)
+			}
 		}
 	}
 }
