@@ -74,6 +74,8 @@ type Peer struct {
 	Draining bool `json:"draining"`
 	// Paused reports that the member runs no tasks for now, but still stores data.
 	Paused bool `json:"paused"`
+	// NoWork reports that the member lacks the role work, and so never runs tasks.
+	NoWork bool `json:"no_work,omitempty"`
 	// Portable reports that the member may sleep or leave at any time, as a laptop does.
 	Portable bool `json:"portable"`
 	// Person is the member's owner, if it has one.

@@ -97,15 +97,18 @@ func placePrograms(ctx context.Context, c *localapi.Client, p *plan.Plan, stderr
 	return pipeline.PlacePrograms(ctx, c, job, &o.Require, notice.Printer(stderr))
 }
 
-// newSelection selects the peers with the given names, or all if there are none, that have the
-// labels. A peer whose labels are unknown stays selected, so that its absence is reported.
+// newSelection selects the peers that have the given names and labels. Without names, it selects among all
+// workers. A peer whose labels are unknown stays selected, so that its absence is reported.
 func newSelection(peers []api.Peer, names, labels []string) (*selection, error) {
 	s := &selection{}
 	if self := slices.IndexFunc(peers, func(p api.Peer) bool { return p.Self }); self >= 0 {
 		s.region = peers[self].Region
 	}
 	if len(names) == 0 {
-		s.nodes = slices.Clone(peers)
+		s.nodes = slices.DeleteFunc(slices.Clone(peers), func(p api.Peer) bool { return p.NoWork || isLite(p) })
+		if len(s.nodes) == 0 {
+			return nil, cause.WithHint(errors.New("no node runs commands"), "invite one with: meshnode invite --roles work,store")
+		}
 	}
 	for _, name := range names {
 		found, err := findNodes(peers, name)
@@ -158,6 +161,11 @@ func listNames(peers []api.Peer) string {
 
 func nodeName(p api.Peer) string { return termtext.Printable(cmp.Or(p.Name, render.ShortID(p.ID))) }
 
+// isLite reports whether a node is known to run only Go functions.
+func isLite(p api.Peer) bool {
+	return len(p.Kinds) > 0 && !slices.Contains(p.Kinds, protocol.Exec) && !slices.Contains(p.Kinds, protocol.Wasm)
+}
+
 // problem returns why a node cannot run commands, as a predicate of its name, or "" if it may. A
 // node that has not reported its capabilities yet gets the benefit of the doubt.
 func (s *selection) problem(p api.Peer) string {
@@ -170,7 +178,9 @@ func (s *selection) problem(p api.Peer) string {
 		return "is in the region " + termtext.Printable(p.Region) + "; run the command on a node there"
 	case !p.Live():
 		return "is unreachable"
-	case len(p.Kinds) > 0 && !slices.Contains(p.Kinds, protocol.Exec) && !slices.Contains(p.Kinds, protocol.Wasm):
+	case p.NoWork:
+		return "lacks the role work"
+	case isLite(p):
 		return "is a lite node, which runs no commands"
 	case len(p.Kinds) > 0 && !slices.Contains(p.Kinds, protocol.Exec):
 		return "does not allow commands; start it with --sandbox or --allow-exec"

@@ -18,6 +18,9 @@ func TestSelection(t *testing.T) {
 		{ID: "3", Name: "box", State: api.Away},
 		{ID: "4", Name: "a,b", State: api.Alive, Kinds: exec, Draining: true},
 		{ID: "5", Name: "far", State: api.Alive, Kinds: exec, Region: "west"},
+		{ID: "6", Name: "guest", State: api.Alive, Kinds: exec, NoWork: true},
+		{ID: "7", Name: "closed", State: api.Away, NoWork: true},
+		{ID: "8", Name: "lite", State: api.Alive, Kinds: []protocol.ProgramKind{protocol.Func}},
 	}
 	for _, c := range []struct{ names, labels, want string }{
 		{"", "", "a,b is paused|box |box is offline|far is in the|laptop does not"},
@@ -26,6 +29,7 @@ func TestSelection(t *testing.T) {
 		{render.ShortID("3"), "", "box is offline"},
 		{"a,b", "", "a,b is paused"},
 		{"laptop,box", "", "box |laptop does not"},
+		{"guest,lite", "", "guest lacks the role work|lite is a lite node"},
 		{"box,", "", `no node is named ""`},
 		{"laptop", "gpu", "no selected node has"},
 	} {

@@ -124,6 +124,7 @@ func (c *Cluster) peer(m view.Member) api.Peer {
 		p.Slots, p.Paused = has.Cores, m.State != view.StateLeft && m.State != view.StateDead
 	}
 	if roles := c.Roles(m.ID); len(roles) > 0 && !slices.Contains(roles, protocol.RoleWork) {
+		p.NoWork = true
 		p.Slots = 0 // it gets no tasks, so plans and monitors must not count its cores
 	}
 	if p.Live() {
