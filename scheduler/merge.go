@@ -198,7 +198,8 @@ func (p *Plan) failsProvisionally() bool { return p.Ledger.merges && p.traits.Me
 
 // reducesRuns reports whether the job's programs may have side effects, so that its coordinator compares their runs.
 func (p *Plan) reducesRuns() bool {
-	return p.Ledger.merges || p.Manifest.Policy.NoBackups && p.Manifest.Mode != protocol.Strict && !p.traits.Replicas
+	runsSingly := p.Manifest.Policy.NoBackups && p.Manifest.Mode != protocol.Strict
+	return p.Ledger.merges || runsSingly && !p.traits.Replicas
 }
 
 // wantsOneRun reports whether two live runs of task k are reduced to one. A job that allows backup runs takes the first

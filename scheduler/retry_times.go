@@ -25,7 +25,9 @@ func (p *Plan) NotBefore(k protocol.Key) (latest time.Time) {
 // may run at the given time.
 func (p *Plan) backsOffUntil(at time.Time) (first protocol.Key, due time.Time) {
 	for k := range p.Ledger.facts.runs {
-		if until := p.NotBefore(k); until.After(at) && !p.closed(k) && !p.isDone(k) && isSooner(k, until, first, due) {
+		until := p.NotBefore(k)
+		backsOff := until.After(at) && !p.closed(k) && !p.isDone(k)
+		if backsOff && isSooner(k, until, first, due) {
 			first, due = k, until
 		}
 	}
@@ -36,7 +38,7 @@ func (p *Plan) backsOffUntil(at time.Time) (first protocol.Key, due time.Time) {
 	return first, due
 }
 
-// isSooner reports whether task k is due before another one, whose time is zero if there is none.
+// isSooner reports whether task k is due before another one, whose time is zero if it does not exist.
 func isSooner(k protocol.Key, due time.Time, other protocol.Key, otherDue time.Time) bool {
 	if due.Equal(otherDue) {
 		return k.Compare(other) < 0

@@ -76,7 +76,7 @@ func refusal(response *http.Response) error {
 	return err
 }
 
-// failures returns the deliveries that have failed and that nobody has retried, newest first.
+// failures returns the deliveries that have failed and have not been retried, newest first.
 func (s *service) failures(ctx context.Context, n call.Host) ([]call.Info[Event], error) {
 	failed := []call.Info[Event]{}
 	for info, err := range s.deliver.List(ctx, n, call.Failed) {

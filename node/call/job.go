@@ -171,7 +171,8 @@ func (j *Job[Out]) Progress(ctx context.Context) (Progress, error) {
 	st, err := c.Jobs.State(ctx, found.ID)
 	p := Progress{State: st.State, Waiting: st.Waiting, Done: st.Progress.Done, Total: st.Progress.Total}
 	if found.IsMap() {
-		p.Done, p.Total = int64(st.ItemsDone), int64(st.Items)
+		p.Done = int64(st.ItemsDone)
+		p.Total = int64(st.Items)
 	}
 	return p, markOutage(err)
 }

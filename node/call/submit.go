@@ -44,7 +44,7 @@ func (f *Func[In, Out]) Submit(ctx context.Context, n Host, item In, options ...
 // none, and they cost far less than as many jobs. It takes the options of Submit, and fails as that does. A Key stands for
 // the whole job, and the other options apply to each item.
 //
-// An item that fails for good does not stop the others. Job.Wait then returns their values along with Errors, and Job.Retry
+// An item that fails permanently does not stop the others. Job.Wait then returns their values along with Errors, and Job.Retry
 // calls the function only with the items that have no value.
 func (f *Func[In, Out]) SubmitAll(ctx context.Context, n Host, items []In, options ...Option) (*Job[[]Out], error) {
 	s, err := settingsOf(n, forSubmit, options)

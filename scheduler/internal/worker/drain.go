@@ -17,7 +17,10 @@ import (
 func (w *Worker) Drain(running bool) []effect.Effect {
 	w.draining = true
 	w.stopping = running
-	return w.vacate(func(x *workItem) bool { return running || x.yielded || x.backsOff || x.givesWay() })
+	return w.vacate(func(x *workItem) bool {
+		isWaiting := x.yielded || x.backsOff
+		return running || isWaiting || x.givesWay()
+	})
 }
 
 // vacate returns the queued tasks, and stops and returns the matching ones that have started. A script

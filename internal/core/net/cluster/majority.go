@@ -17,8 +17,8 @@ import (
 // NeedsMajority returns Config.Majority.
 func (c *Cluster) NeedsMajority() bool { return c.cfg.Majority }
 
-// AllStoring returns the members of this region that store data, live or not. It leaves out only those that have drained
-// for good, or were removed.
+// AllStoring returns the members of this region that store data, live or not. It leaves out only the members that have drained
+// and left, or were removed.
 func (c *Cluster) AllStoring() []peer.ID {
 	ids, _ := c.Roll()
 	return slices.DeleteFunc(ids, func(id peer.ID) bool { return !c.HasRole(id, protocol.RoleStore) || c.Marks().Of(id).Drained })
@@ -37,7 +37,7 @@ func (c *Cluster) CheckMajority() error {
 		return nil
 	}
 	const format = "node %s requires a majority of the %d storing nodes, and reaches only %d; try again later, " +
-		"or remove nodes that are gone for good with meshnode member remove"
+		"or remove nodes that will never return with meshnode member remove"
 	return cause.Reword(api.ErrUnreachable, fmt.Sprintf(format, c.Name(), all, live))
 }
 

@@ -18,7 +18,7 @@ const (
 	// RunFor is how long a job may wait and run after its start time, and KeepFor how long it is kept after that.
 	RunFor  = 7 * 24 * time.Hour
 	KeepFor = 7 * 24 * time.Hour
-	// MaxItems limits the items of a map, each of which is a task.
+	// MaxItems limits the items of a map. Each item is a task.
 	MaxItems = protocol.MaxTasks
 
 	// maxInline is the size up to which an item travels in its job's manifest. A larger one is the job's input.

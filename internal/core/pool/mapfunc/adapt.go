@@ -118,7 +118,10 @@ func (a adapter[In, Out]) mapBatch(ctx context.Context, b *calls.Batch) error {
 	r := reply[Out]{format: format, node: b.Node, values: make([]Out, len(q.Items))}
 	next := 0
 	mapRest := func() {
-		for ; next < len(q.Items) && ctx.Err() == nil && (next == 0 || !isLate.Load()); next++ {
+		for ; next < len(q.Items) && ctx.Err() == nil; next++ {
+			if next > 0 && isLate.Load() {
+				return
+			}
 			var failed *failure
 			if undecoded != nil && undecoded[next] != nil {
 				failed = decodingFailure(undecoded[next])

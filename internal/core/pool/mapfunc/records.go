@@ -42,7 +42,8 @@ func ParseEntries(input []byte) (entries []Entry, err error) {
 	for len(input) > 0 {
 		tag, rest := input[0], input[1:]
 		size, n := binary.Uvarint(rest)
-		if tag != itemTag && tag != recordTag || n <= 0 || size > uint64(len(rest)-n) {
+		isKnown := tag == itemTag || tag == recordTag
+		if !isKnown || n <= 0 || size > uint64(len(rest)-n) {
 			return nil, errors.New("the items of the job are malformed")
 		}
 		entries = append(entries, Entry{Data: rest[n:][:size], IsRecord: tag == recordTag})
@@ -87,7 +88,8 @@ func valueRecord(item int, encoded []byte) []byte {
 // ParseRecord decodes the line of an item.
 func ParseRecord(item int, line []byte) (r Record, err error) {
 	err = json.Unmarshal(line, &r)
-	if err != nil || r.Item != item || r.Error == "" && len(r.Value()) == 0 {
+	isEmpty := r.Error == "" && len(r.Value()) == 0
+	if err != nil || r.Item != item || isEmpty {
 		return Record{}, fmt.Errorf("the record of item %d is malformed", item)
 	}
 	return r, nil

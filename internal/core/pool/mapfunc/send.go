@@ -125,7 +125,8 @@ func (s *sending[In, Out]) call(ctx context.Context, p piece, continues bool) {
 			o.Err = fmt.Errorf("%w; a node of an earlier release cannot receive these items of type %s", o.Err, reflect.TypeFor[In]())
 		}
 
-		o.First, o.N = first, cmp.Or(len(o.Values), n)
+		o.First = first
+		o.N = cmp.Or(len(o.Values), n)
 		s.done(o)
 		if o.N < n {
 			s.sendRest(ctx, first+o.N, first+n, o.N)

@@ -24,7 +24,8 @@ func (m *Mesh) needsMajority() bool { return m.Nodes[0].Has(story.Majority) }
 func (m *Mesh) storing(n *Node) []*Node {
 	return filter(m.Nodes, func(other *Node) bool {
 		isLost := slices.ContainsFunc(m.faults, func(f *fault) bool { return f.node == other && f.verb == story.Lose })
-		return (other.IsMember || isLost) && other.IsNear(n) && !other.Has(story.Guest)
+		counts := other.IsMember || isLost
+		return counts && other.IsNear(n) && !other.Has(story.Guest)
 	})
 }
 
@@ -39,7 +40,8 @@ func (m *Mesh) LacksMajority(n *Node, now time.Time) bool {
 		return len(storing) <= replicas || now.Sub(f.from) > detectionTime
 	}
 	reached := filter(storing, func(other *Node) bool {
-		return other == n || other.IsMember && !isAway(other) && !isAway(n)
+		isConnected := !isAway(other) && !isAway(n)
+		return other == n || other.IsMember && isConnected
 	})
 	return m.needsMajority() && 2*len(reached) <= len(storing)
 }
