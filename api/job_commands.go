@@ -100,10 +100,14 @@ type Replacement struct {
 
 // Retried describes a job that reruns the failed commands of another.
 type Retried struct {
-	Job      protocol.CID `json:"job"`
-	Commands int          `json:"commands"` // the commands that run again
-	Kept     int          `json:"kept"`     // the commands whose results are kept
-	Replaced []string     `json:"replaced"` // the names of the replaced files
+	Job protocol.CID `json:"job"`
+	// RetryOf is the job whose commands run again. That may be the latest retry of the job that the user has named.
+	RetryOf protocol.CID `json:"retry_of,omitempty"`
+	// Repeated means that the job already existed, because a durable call is retried only once.
+	Repeated bool     `json:"repeated,omitempty"`
+	Commands int      `json:"commands"` // the commands that run again
+	Kept     int      `json:"kept"`     // the commands whose results are kept
+	Replaced []string `json:"replaced"` // the names of the replaced files
 	// Checkpoints counts the commands to rerun that have a checkpoint, and Resumed reports whether
 	// they continue from it. Neither is set if RetrySpec.Resume is false.
 	Checkpoints int  `json:"checkpoints,omitempty"`

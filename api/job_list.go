@@ -4,6 +4,8 @@ import (
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/meshnode/meshnode/protocol"
 )
 
 // JobQuery selects the jobs that meet all of its conditions. The zero value selects all.
@@ -12,6 +14,8 @@ type JobQuery struct {
 	Submitter peer.ID
 	// Person selects the jobs of all machines of that person, including removed ones.
 	Person string
+	// RetryOf selects the jobs that retry the given one directly.
+	RetryOf protocol.CID
 	// States are the words of meshnode job ls --state, of which a job must have one.
 	States []string
 	// Since leaves out the jobs that ended before it.

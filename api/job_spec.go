@@ -102,6 +102,8 @@ type JobSpec struct {
 	Conditions []protocol.Condition `json:"conditions,omitempty"`
 	// Overrides names the sent files that a script gets instead of the versions that the jobs of After have returned.
 	Overrides protocol.Overrides `json:"overrides,omitempty"`
+	// Fetched names the sent files that give way to the files and directories that the jobs of After have returned.
+	Fetched protocol.Fetched `json:"fetched,omitempty"`
 	// Expire limits the run time of the job. The default is 24 hours.
 	Expire time.Duration `json:"expire,omitempty"`
 	// Keep is how long the result is retained after that. The default is 7 days.

@@ -91,6 +91,8 @@ type Manifest struct {
 	Retry      *Retry      `cbor:"retry,omitempty"`
 	// Overrides needs no version, because only workers use it; see LevelOverrides.
 	Overrides Overrides `cbor:"overrides,omitempty"`
+	// Fetched needs no version either. A worker that ignores it takes those files for the submitter's own.
+	Fetched Fetched `cbor:"fetched,omitempty"`
 	// Level is that of the submitter, and selects the rules for failed runs. It needs no version: a node that ignores
 	// it applies the earlier rules.
 	Level Level `cbor:"level,omitempty"`
@@ -283,7 +285,10 @@ func (m *Manifest) check() error {
 	if err := cmp.Or(m.Policy.check(), m.Require.Check(), checkEnv(m.Env), m.Secrets.check(), m.LeftOut.check()); err != nil {
 		return err
 	}
-	if err := cmp.Or(m.checkRanks(), m.checkService(), m.checkSchedule(), m.checkConditions(), m.Overrides.Check()); err != nil {
+	if err := cmp.Or(m.checkRanks(), m.checkService(), m.checkSchedule(), m.checkConditions()); err != nil {
+		return err
+	}
+	if err := cmp.Or(m.Overrides.Check(), m.Fetched.Check()); err != nil {
 		return err
 	}
 	switch parts := cmp.Or(m.checkChosen(), m.checkContent(), m.checkBatch(), m.checkStored(), m.checkMounts()); {

@@ -25,3 +25,19 @@ func (o Overrides) Check() error {
 	}
 	return nil
 }
+
+// MaxFetched limits the encoded Fetched of a job.
+const MaxFetched = MaxManifest / 4
+
+// Fetched names the sent files that the submitter has only fetched from jobs other than the dependencies. They are not
+// its changes, so a dependency's file or directory counts instead. Each path starts at the script's working directory,
+// and that of a directory stands for all that was sent in it.
+type Fetched []string
+
+// Check fails if the list exceeds its limit.
+func (f Fetched) Check() error {
+	if len(f) > 0 && len(Encode(f)) > MaxFetched {
+		return fmt.Errorf("the names of the files that were fetched from other jobs exceed the limit of %d KiB", MaxFetched>>10)
+	}
+	return nil
+}

@@ -136,6 +136,7 @@ func TestCheckpointDirectory(t *testing.T) {
 			wantText(t, "the files after "+flag, b.expect(dir, 0, "", "job", "result", retry, "--files", out), want)
 			wantContent(t, filepath.Join(out, "ckpt", "shard0"), "33\n")
 			wantContent(t, filepath.Join(out, "ckpt", "shard1"), "33\n")
+			b.must("job", "rm", retry) // or else the next retry would continue this one
 		}
 	})
 }

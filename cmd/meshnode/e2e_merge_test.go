@@ -62,7 +62,7 @@ func TestReturnedFilesAreMerged(t *testing.T) {
 
 	dir = t.TempDir()
 	write(t, filepath.Join(dir, "in"), "1")
-	a.expect(dir, 0, "which you have deleted", "submit", "--wait", "--file", "in", "--return", "in", "--", "printf 2 >in; rm "+dir+"/in")
+	a.expect(dir, 0, "which was deleted here", "submit", "--wait", "--file", "in", "--return", "in", "--", "printf 2 >in; rm "+dir+"/in")
 	wantFiles(t, dir, "backup/returned/in=2")
 }
 

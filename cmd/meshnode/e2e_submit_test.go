@@ -138,7 +138,7 @@ func submitWaits(t *testing.T, a *process) {
 	write(t, filepath.Join(dir, "resumes.sh"), `[ "$MESHNODE_ARRAY_INDEX" = 1 ] && exit; `+resumes)
 	job := a.expect(dir, 0, "", "submit", "--array", "1-2", "resumes.sh")
 	a.expect(dir, 1, "1 of 2 commands failed", "job", "wait", job)
-	a.expect(dir, 1, "ignoring 1 checkpoint", "job", "retry", "--wait", job, "resumes.sh")
+	a.must("job", "rm", a.expect(dir, 1, "ignoring 1 checkpoint", "job", "retry", "--wait", job, "resumes.sh"))
 	job = a.expect(dir, 0, "resuming from 1 checkpoint", "job", "retry", "--wait", job)
 	wantText(t, "the retry's output", a.must("job", "result", job), "saved\n")
 }

@@ -115,6 +115,7 @@ func (j *Job) Fetch(ctx context.Context, dir string) error {
 
 	attempts, own := sent.Attempts(ctx, j.Node, status, j.Node.ID())
 	files := &receive.Receiver{Dir: dir, Existing: receive.Refuse, Own: own, Memory: receive.Recall(dir, attempts)}
+	files.CanFetch = sent.CanFetch(ctx, j.Node)
 	defer files.Report(j.messages())
 	defer files.Finish()
 	inputs := sent.NewJob(inputSource{j.Node, j.Node.Batch()}, j.ID)

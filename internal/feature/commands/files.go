@@ -36,7 +36,7 @@ func (c *commandLaunch) shareFiles(ctx context.Context, shipped []subprocess.Fil
 		}
 	}
 	if m.Traits().Scripts && len(m.After) > 0 && c.host.Returned != nil {
-		files.Overrides = m.Overrides
+		files.Known = workspace.Knowledge{Overrides: m.Overrides, Fetched: m.Fetched}
 		files.After, releaseAfter, err = c.fetchReturned(ctx, files.Owner)
 		if err != nil {
 			releaseSet()

@@ -18,7 +18,6 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
-	"strings"
 
 	"github.com/meshnode/meshnode/internal/base/disk"
 	"github.com/meshnode/meshnode/internal/base/filetree"
@@ -138,7 +137,12 @@ func (d Dir) noteRestored(job protocol.CID, inputs Inputs) {
 func (d Dir) NoteFetched(job protocol.CID, arrived Versions) {
 	all := Versions{}
 	maps.Copy(all, d.Fetched(job))
-	maps.Copy(all, arrived)
+	for key, version := range arrived {
+		if earlier, isRepeated := all[key]; isRepeated && earlier.hasContentOf(version) {
+			version.WasHere = earlier.WasHere // the first fetch has put it here
+		}
+		all[key] = version
+	}
 	d.save(job, fetchedSuffix, all)
 }
 
@@ -154,18 +158,6 @@ func (d Dir) file(job protocol.CID, suffix string) string {
 		return ""
 	}
 	return d.prefix + job.String() + suffix
-}
-
-// allFetched returns the versions that have arrived from each job, in no order.
-func (d Dir) allFetched() (all []Versions) {
-	dir, start := filepath.Split(d.prefix)
-	entries, _ := os.ReadDir(dir) // there may be no records
-	for _, e := range entries {
-		if strings.HasPrefix(e.Name(), start) && strings.HasSuffix(e.Name(), fetchedSuffix) {
-			all = append(all, load[Versions](dir+e.Name()))
-		}
-	}
-	return all
 }
 
 // save ignores failures, because the caller's work is done, and is safe without the record.

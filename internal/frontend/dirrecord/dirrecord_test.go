@@ -47,10 +47,10 @@ func TestOnlyChangesSinceTheNearestFetchOverride(t *testing.T) {
 
 	inputs := Inputs{"old": {}, "twice": {}, "back": {}, "saved": {}, "edited": {}, "own": {}, "model": {}}
 	want := protocol.Overrides{{Job: second, Paths: []string{"edited"}}, {Job: first, Paths: []string{"back", "old"}}}
-	if got := d.Compare([]protocol.CID{second}, inputs).Overrides; !reflect.DeepEqual(got, want) {
+	if got := d.Compare([]protocol.CID{second}, inputs, nil).Overrides; !reflect.DeepEqual(got, want) {
 		t.Errorf("got %v, want %v", got, want)
 	}
-	if got := Of(t.TempDir()).Compare([]protocol.CID{second}, inputs).Overrides; got != nil {
+	if got := Of(t.TempDir()).Compare([]protocol.CID{second}, inputs, nil).Overrides; got != nil {
 		t.Errorf("another directory got %v", got)
 	}
 }
@@ -65,10 +65,10 @@ func TestFilesOfAFailedAttemptAreOutdated(t *testing.T) {
 
 	inputs := Inputs{"spoiled": {}, "kept": {}}
 	want := map[protocol.CID][]string{second: {"removed", "spoiled"}}
-	if got := d.Compare([]protocol.CID{second}, inputs); !reflect.DeepEqual(got.Outdated, want) || got.Overrides != nil {
+	if got := d.Compare([]protocol.CID{second}, inputs, nil); !reflect.DeepEqual(got.Outdated, want) || got.Overrides != nil {
 		t.Errorf("got %v", got)
 	}
-	if got := d.Compare([]protocol.CID{first}, inputs); len(got.Outdated) > 0 {
+	if got := d.Compare([]protocol.CID{first}, inputs, nil); len(got.Outdated) > 0 {
 		t.Errorf("after the failed job itself, got %v", got)
 	}
 }
@@ -87,9 +87,36 @@ func TestRetryKeepsTheFilesOfASuccessfulCommand(t *testing.T) {
 	write(t, d, "failed", "2")
 
 	want := protocol.Overrides{{Job: first, Paths: []string{"edited", "failed"}}, {Job: second, Paths: []string{"edited"}}}
-	got := d.Compare([]protocol.CID{second}, Inputs{"edited": {}, "untouched": {}, "failed": {}})
+	got := d.Compare([]protocol.CID{second}, Inputs{"edited": {}, "untouched": {}, "failed": {}}, nil)
 	if !reflect.DeepEqual(got.Overrides, want) || len(got.Outdated) > 0 {
 		t.Errorf("got %v", got)
+	}
+}
+
+func TestFilesFromUnrelatedJobsAreOnlyFetched(t *testing.T) {
+	d := newDir(t)
+	inputs := Inputs{}
+	fetched := Versions{}
+	for _, key := range []string{"all/a", "all/deep/b", "mixed/a", "mixed/deep/b", "mixed/edited", "named/a", "returned", "shared", "top"} {
+		if err := os.MkdirAll(filepath.Dir(d.Path(key)), 0o700); err != nil {
+			t.Fatal(err)
+		}
+		inputs[key] = Input{}
+		version := write(t, d, key, "1")
+		version.WasHere = key == "returned"
+		fetched[key] = version
+	}
+	d.NoteFetched(first, fetched)
+	d.NoteFetched(second, Versions{"shared": fetched["shared"]})
+	write(t, d, "mixed/edited", "2")
+
+	again := fetched["top"]
+	again.WasHere = true
+	d.NoteFetched(first, Versions{"top": again})
+
+	want := protocol.Fetched{"all", "mixed/a", "mixed/deep", "top"}
+	if got := d.Compare([]protocol.CID{second}, inputs, []string{"./named/a", "all"}).Fetched; !reflect.DeepEqual(got, want) {
+		t.Errorf("got %v, want %v", got, want)
 	}
 }
 

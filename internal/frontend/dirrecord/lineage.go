@@ -6,7 +6,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"sync"
 	"unicode/utf8"
 
 	"github.com/meshnode/meshnode/protocol"
@@ -88,6 +87,10 @@ type Comparison struct {
 	// Outdated then lists out.csv for R, so that the caller can warn. It also lists an input of A that is
 	// still missing here because A has removed it.
 	Outdated map[protocol.CID][]string
+	// Fetched lists the inputs that have only come from unrelated jobs. For example, the user fetches the directory
+	// shards from job A, and submits job C after job B, which returns shards too. Fetched then lists shards, so C
+	// gets only B's files there.
+	Fetched protocol.Fetched
 }
 
 // Compare compares the inputs of a new job with the files that the directory has fetched from the jobs
@@ -99,13 +102,19 @@ type Comparison struct {
 //     overrides nothing if the user has since replaced it by fetching from an unrelated job.
 //   - A retry also returns the files of the commands that had already succeeded. So if the user has
 //     edited such a file, the edit overrides both the first attempt and the retry.
-func (d Dir) Compare(after []protocol.CID, inputs Inputs) Comparison {
-	c := Comparison{Outdated: map[protocol.CID][]string{}}
-	allFetched := sync.OnceValue(d.allFetched)
+//
+// Named has the local paths that the user has chosen to send. A file among them never counts as only fetched.
+func (d Dir) Compare(after []protocol.CID, inputs Inputs, named []string) Comparison {
+	if len(after) == 0 {
+		return Comparison{}
+	}
+	lineage := d.Lineage(after)
+	origins := d.Origins()
+	c := Comparison{Outdated: map[protocol.CID][]string{}, Fetched: origins.fromOthers(lineage, inputs, named)}
 	seen := map[string]bool{}
 	retries := map[protocol.CID]protocol.CID{} // maps a retried job to its latest retry
 
-	for _, job := range d.Lineage(after) {
+	for _, job := range lineage {
 		retry, wasRetried := retries[job]
 		if attempt := d.follows(job).Retries; attempt.Defined() {
 			retries[attempt] = cmp.Or(retry, job)
@@ -128,7 +137,7 @@ func (d Dir) Compare(after []protocol.CID, inputs Inputs) Comparison {
 				if wasRetried && !fetched[key].Succeeded {
 					c.Outdated[retry] = append(c.Outdated[retry], key)
 				}
-			case isSent && fitsManifest(key) && !d.HasAny(key, allFetched()):
+			case isSent && fitsManifest(key) && len(origins.current(key)) == 0:
 				changed = append(changed, key)
 				if wasRetried && fetched[key].Succeeded {
 					alsoInRetry = append(alsoInRetry, key)

@@ -82,12 +82,13 @@ func (r *Receiver) Changes() Changes {
 		reason string
 	}{
 		{r.repeated.paths, "", "several commands returned it"},
+		{r.superseded.paths, "", "yours came from another job"},
 		{r.unsent.paths, "", "yours was not sent"},
 		{r.overruled.paths, "", "the job did not have your version"},
 		{r.failed.paths, Failed, ""},
 		{r.refused.paths, Conflict, "yours was not sent"},
 		{r.conflicts.paths, Conflict, "changed both here and in the job"},
-		{r.deleted.paths, Conflict, "you have deleted it"},
+		{r.deleted.paths, Conflict, "it was deleted here"},
 		{r.kept.paths, Conflict, "the job removed another version"},
 		{r.linked.paths, Conflict, "the job removed it, but a symbolic link leads to it"},
 		{r.spared.paths, Conflict, "it is protected"},

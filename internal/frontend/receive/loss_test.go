@@ -237,10 +237,8 @@ func TestTwoJobsInEitherOrderLoseNoVersion(t *testing.T) {
 			}
 
 			what := fmt.Sprint(existing, changes[order[0]])
-			p.wantVersions(what, "mine\n", "a 1", "b 1", "a 3", "b 3", "b 4")
-			if existing != Refuse {
-				p.wantVersions(what, "a 2", "b 2")
-			} else if text := p.messages(); !strings.Contains(text, "did not write in, out") { // the mesh keeps that version
+			p.wantVersions(what, "mine\n", "a 1", "b 1", "a 2", "b 2", "a 3", "b 3", "b 4")
+			if text := p.messages(); !strings.Contains(text, "replaced in, out, which came from another job") {
 				t.Errorf("%s: got %q", what, text)
 			}
 		}

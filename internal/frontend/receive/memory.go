@@ -22,6 +22,7 @@ type Memory struct {
 	// fetched has the versions that earlier commands have brought: first those of the attempts, and then those of the
 	// jobs that they follow. It is read when it is first needed, because a job may be fetched while another is awaited.
 	fetched []dirrecord.Versions
+	origins *dirrecord.Origins         // likewise, for all jobs
 	earlier map[int]dirrecord.Versions // see fromEarlierAttempts
 	arrived map[string]arrival         // by key
 
@@ -109,6 +110,17 @@ func (m *Memory) isFetched(key string) bool {
 		return false
 	}
 	return m.dir.HasAny(key, m.allFetched())
+}
+
+// originsOf returns the jobs from which earlier commands have brought a path as it is now, whichever those are.
+func (m *Memory) originsOf(key string) []protocol.CID {
+	if _, hasArrived := m.arrived[key]; hasArrived {
+		return nil
+	}
+	if m.origins == nil {
+		m.origins = m.dir.Origins()
+	}
+	return m.origins.Of(key)
 }
 
 // wasSent reports whether the directory has sent a path to the job.

@@ -146,6 +146,28 @@ func TestLaterRunReplacesWhatWasFetched(t *testing.T) {
 	p.want(p.fetch(first, "in=4", "out=4"), "edited=2 in=3 other=mine out=3")
 }
 
+func TestAnotherJobReplacesOnlyWhatWasFetched(t *testing.T) {
+	for _, isKept := range []bool{true, false} {
+		p := newProject(t)
+		p.write("own", "1", sentAt)
+		p.fetch(first, "in=1", "out=1", "edited=1", "own=1")
+		p.fetch(first, "out=1")
+		p.write("edited", "2", sentAt)
+
+		p.prepare = func(r *Receiver) { r.CanFetch = func(job protocol.CID) bool { return isKept && job == firstJob } }
+		unrelated := []protocol.CID{protocol.JobID([]byte("unrelated"))}
+		p.want(p.fetch(unrelated, "in=3", "out=3", "edited=3", "own=3"), "edited=2 in=3 other=mine out=3 own=1")
+		text := p.messages()
+		if !strings.Contains(text, "replaced in, out, which came from another job") || strings.Contains(text, "not sent") {
+			t.Errorf("the report is %q", text)
+		}
+		backups, _ := filepath.Glob(filepath.Join(p.dir, ".meshnode-backup", "*", "out"))
+		if len(backups) != 1 || strings.HasSuffix(filepath.Dir(backups[0]), replacedSuffix) != isKept {
+			t.Errorf("with the first job kept=%t, the backups are %q", isKept, backups)
+		}
+	}
+}
+
 func TestOnlyACopyCountsAsADependencysFile(t *testing.T) {
 	for _, name := range []string{"in", "unsent"} {
 		for want, isCopy := range map[string]bool{"local": false, "new": true} {

@@ -8,6 +8,7 @@ type localState int
 const (
 	localUnsent   localState = iota // the task was not given this path
 	localEdited                     // it differs from what was sent
+	localFetched                    // it is as another job has returned it
 	localReturned                   // another task of this run has returned it
 	localEqual                      // it equals what the task got, but may be another copy
 	localSent                       // it is the very version that was sent
@@ -16,7 +17,11 @@ const (
 
 // isChange reports whether the file differs from the base of the merge.
 func (s localState) isChange() bool {
-	return s == localUnsent || s == localEdited || s == localReturned
+	switch s {
+	case localUnsent, localEdited, localFetched, localReturned:
+		return true
+	}
+	return false
 }
 
 // versions describes a path for which a local and a returned version exist.
@@ -44,11 +49,13 @@ const (
 	refuse                     // the returned one is not written, which is an error
 )
 
-// decide merges the local version, which is ours, with the task's. A conflict goes to the user. It never drops a local
-// edit or another task's change, nor anything that a project's job replaces.
+// decide merges the local version, which is ours, with the task's. A conflict goes to the user, but a file that
+// was only fetched is not the user's. It never drops a local edit or another task's change, nor anything that a project's
+// job replaces.
 func decide(v versions) verdict {
 	forced := v.existing == Replace
-	wantsCopy := v.local == localEdited && forced && !v.inPlace
+	differsFromSent := v.local == localEdited || v.local == localFetched
+	wantsCopy := differsFromSent && forced && !v.inPlace
 	outcome := merge.Path{OursChanged: v.local.isChange(), TheirsChanged: !v.unchanged || wantsCopy, Equal: v.same}.Outcome()
 	switch {
 	case outcome == merge.Same, v.local == localOwn:
@@ -66,7 +73,7 @@ func resolve(v versions) verdict {
 	switch {
 	case v.local == localUnsent && v.existing == Refuse:
 		return refuse
-	case v.local == localUnsent:
+	case v.local == localUnsent, v.local == localFetched:
 		return replace(v)
 	case v.local == localEdited && v.existing != Replace:
 		return setAside

@@ -27,15 +27,16 @@ type notices struct {
 	actions map[string]Action // by clean path
 
 	// These count backups.
-	replaced  tally // a version that the task has seen
-	overruled tally // one that a command has not seen
-	unsent    tally // the command was not given the path
-	conflicts tally // a command's own version, which a local edit keeps from its path
-	deleted   tally // likewise for a local deletion
-	repeated  tally // another task had returned it
-	removed   tally
-	undone    tally // only an earlier attempt had made it
-	older     tally // a task's own version, which a newer one keeps from its path
+	replaced   tally // a version that the task has seen
+	overruled  tally // one that a command has not seen
+	superseded tally // one that was fetched from another job
+	unsent     tally // the command was not given the path
+	conflicts  tally // a command's own version, which a local edit keeps from its path
+	deleted    tally // likewise for a local deletion
+	repeated   tally // another task had returned it
+	removed    tally
+	undone     tally // only an earlier attempt had made it
+	older      tally // a task's own version, which a newer one keeps from its path
 
 	// These count changes that were not applied.
 	edited  tally // inputs that came back as they were sent, and have changed here
@@ -102,11 +103,13 @@ func (n *notices) lines(noun string, onlyFirst bool) (lines []string) {
 	}
 	add(&n.replaced, "note: a returned file replaced %s; the old version is now %s", n.replaced.name, n.replaced.where())
 	add(&n.overruled, "note: a returned file replaced %s; the old version is now %s", n.overruled.names(), n.overruled.where())
+	add(&n.superseded, "note: a returned file replaced %s, which came from another job; the old version is now %s",
+		n.superseded.names(), n.superseded.where())
 	add(&n.unsent, "warning: a returned file replaced %s, which was not sent; the old version is now %s; if the %s needs it, add --file %s",
 		n.unsent.names(), n.unsent.where(), noun, shellword.Quote(n.unsent.name))
 	add(&n.conflicts, "warning: kept your version of %s, which changed both here and in the job; the job's version is %s",
 		n.conflicts.names(), n.conflicts.where())
-	add(&n.deleted, "warning: did not bring back %s, which you have deleted; the job's version is below %s",
+	add(&n.deleted, "warning: did not bring back %s, which was deleted here; the job's version is below %s",
 		n.deleted.names(), n.deleted.backup)
 	add(&n.edited, "note: kept your version of %s, which the job returned as it was sent", n.edited.names())
 	add(&n.removed, "note: a %s removed or moved %s; the old version is now %s", noun, n.removed.name, n.removed.where())

@@ -5,6 +5,8 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"reflect"
+	"slices"
 	"syscall"
 	"time"
 
@@ -12,6 +14,7 @@ import (
 	"github.com/meshnode/meshnode/internal/base/filetree"
 	"github.com/meshnode/meshnode/internal/core/task/shellcmd"
 	"github.com/meshnode/meshnode/internal/frontend/dirrecord"
+	"github.com/meshnode/meshnode/protocol"
 )
 
 // pendingFile is a temporary file that Close renames into place.
@@ -31,6 +34,8 @@ type pendingFile struct {
 	redirect func() (string, error)
 	// isSame means that makeWay has found the existing version to have the same content.
 	isSame bool
+	// origins are the jobs that have returned the existing version, if that is localFetched.
+	origins []protocol.CID
 }
 
 func (p *pendingFile) Write(b []byte) (int, error) {
@@ -89,8 +94,16 @@ func (p *pendingFile) commit() error {
 	}
 	p.r.record(p.to, info)
 	p.r.noteAction(p.to, p.action(old, info))
-	p.r.noteArrival(p.to, p.task, dirrecord.Version{Link: p.returned.Link, Stamp: filetree.StampOf(info), Sum: p.sum.Sum32()})
+	arrived := dirrecord.Version{Link: p.returned.Link, Stamp: filetree.StampOf(info), Sum: p.sum.Sum32()}
+	arrived.WasHere = old != nil && (p.isSame || p.isPassedOn())
+	p.r.noteArrival(p.to, p.task, arrived)
 	return nil
+}
+
+// isPassedOn reports whether the task has returned the file as it got it.
+func (p *pendingFile) isPassedOn() bool {
+	f := p.returned
+	return f.Was != nil && !f.Edited && reflect.DeepEqual(f.Was, f.Version())
 }
 
 // action says what it means that a path has got a new version. The old one may be nil.
@@ -164,7 +177,7 @@ func (p *pendingFile) compare(old fs.FileInfo) versions {
 
 	v.same = disk.SameContent(p.temp, r.current(p.to))
 	v.inPlace = isWorkingDir(r.Dir)
-	if v.local == localEdited || v.local == localReturned {
+	if v.local.isChange() && v.local != localUnsent {
 		v.unchanged = p.task.isUnchanged(p.temp)
 	}
 	return v
@@ -181,6 +194,14 @@ func (p *pendingFile) stateOf(old, last fs.FileInfo) localState {
 		return localEqual
 	case isVersion(last, old):
 		return localReturned
+	}
+
+	if _, isCommand := p.task.(*byContent); isCommand {
+		p.origins = p.r.Memory.originsOf(p.r.key(p.to))
+	}
+	switch {
+	case len(p.origins) > 0:
+		return localFetched
 	case p.task.isEdited():
 		return localEdited
 	}
@@ -200,6 +221,8 @@ func (p *pendingFile) backUp(v versions) error {
 	switch {
 	case v.local == localReturned:
 		return r.backUpIn(backups, p.to, p.to, &r.repeated, p.lastBackup)
+	case v.local == localFetched:
+		return r.backUpIn(backups, p.to, p.to, &r.superseded, nil)
 	case wasLacking && v.inPlace && isCommand:
 		return r.backUpIn(backups, p.to, p.to, &r.unsent, nil)
 	case v.local.isChange() && isCommand:
@@ -208,11 +231,14 @@ func (p *pendingFile) backUp(v versions) error {
 	return r.backUpIn(backups, p.to, p.to, &r.replaced, nil)
 }
 
-// isRoutine reports whether every run of a project would make such a backup, which is therefore pruned in time.
-// A version that was neither sent nor returned has no other copy, so it never is. Neither is one that was sent in vain.
+// isRoutine reports whether every run would make such a backup, which is therefore pruned in time. A version that was
+// neither sent nor returned has no other copy, so it never is. Neither is one that was sent in vain, or one from a job
+// that is gone.
 func (p *pendingFile) isRoutine(v versions) bool {
 	command, isCommand := p.task.(*byContent)
 	switch {
+	case v.local == localFetched:
+		return !v.inDoubt && p.r.CanFetch != nil && slices.ContainsFunc(p.origins, p.r.CanFetch)
 	case !v.project, v.inDoubt, v.local == localEdited, v.local == localUnsent:
 		return false
 	case v.local == localEqual && isCommand:

@@ -27,6 +27,7 @@ import (
 	"github.com/meshnode/meshnode/internal/base/filetree"
 	"github.com/meshnode/meshnode/internal/core/task/shellcmd"
 	"github.com/meshnode/meshnode/internal/frontend/dirrecord"
+	"github.com/meshnode/meshnode/protocol"
 )
 
 // Existing says what happens to a file that was there before the Receiver, and that a task has not seen.
@@ -48,6 +49,8 @@ type Receiver struct {
 	// Own means that the user has chosen the job's inputs and what it returns, so those may lift a protection.
 	Own    bool
 	Memory Memory
+	// CanFetch, if set, reports whether the mesh still has the files of a job. Only then may their backups be pruned.
+	CanFetch func(job protocol.CID) bool
 
 	substitute target // nil for the local disk
 

@@ -20,10 +20,15 @@ func (j *Job) consultRecord(warn func(string)) error {
 	j.Record = record
 	j.Inputs = inputs
 
-	c := record.Compare(j.Spec.After, inputs)
+	c := record.Compare(j.Spec.After, inputs, j.bundle.Named())
 	for _, retry := range slices.Sorted(maps.Keys(c.Outdated)) {
 		warn(fmt.Sprintf("the job gets %s as a failed attempt left it here; to have the files of its retry instead, first run: "+
 			"meshnode job result %s --files .", quantity.JoinUpTo(c.Outdated[retry], ", ", maxOutdated), retry))
+	}
+	if err := c.Fetched.Check(); err != nil {
+		warn(err.Error() + ", so they may be mixed into the directories that its dependencies return; move them out of the project")
+	} else {
+		j.Spec.Fetched = c.Fetched
 	}
 	j.Spec.Overrides = c.Overrides
 	if err := c.Overrides.Check(); err != nil {

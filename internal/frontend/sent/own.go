@@ -3,6 +3,7 @@ package sent
 import (
 	"context"
 	"slices"
+	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
@@ -39,4 +40,21 @@ func Attempts(ctx context.Context, node statusSource, job api.JobStatus, self pe
 		}
 	}
 	return all, own
+}
+
+// fetchableWait bounds one question of CanFetch.
+const fetchableWait = 5 * time.Second
+
+// CanFetch returns a receive.Receiver.CanFetch that asks a node about each job once.
+func CanFetch(ctx context.Context, node statusSource) func(protocol.CID) bool {
+	known := map[protocol.CID]bool{}
+	return func(job protocol.CID) bool {
+		if _, asked := known[job]; !asked {
+			ctx, cancel := context.WithTimeout(ctx, fetchableWait)
+			defer cancel()
+			st, err := node.JobStatus(ctx, job)
+			known[job] = err == nil && st.State == protocol.StateFinal
+		}
+		return known[job]
+	}
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/frontend/jobfile"
+	"github.com/meshnode/meshnode/internal/frontend/sent"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -61,7 +62,11 @@ func (s *server) actionRoutes(mux *http.ServeMux) {
 		return struct{}{}, d.Cancel(r.Context(), id)
 	}))
 	s.handle(mux, "POST /api/jobs/{job}/retry", withJob(func(r *http.Request, id protocol.CID) (any, error) {
-		return d.Retry(r.Context(), id, api.RetrySpec{})
+		latest, err := sent.ToRetry(r.Context(), s.node, id)
+		if err != nil {
+			return nil, err
+		}
+		return d.Retry(r.Context(), latest.Job, api.RetrySpec{})
 	}))
 	s.handle(mux, "POST /api/jobs/{job}/files/link", withJob(s.linkReturnedFile))
 	mux.HandleFunc("GET /api/picture", s.picture)

@@ -143,8 +143,9 @@ var limitConstants = map[string]string{
 	"Unix datagram sockets of a sandboxed task, and one message": "datagram.maxEnds datagram.maxPayload",
 	"Files in an image whose `chown` is deferred":                "sandbox.maxPendingOwners",
 
-	"Names of the sent files that you have changed since you fetched them from a dependency": "protocol.MaxOverrides",
-	"Records of what a user's directories have sent and fetched, up to three for each job":   "dirrecord.maxRecords dirrecord.maxBytes",
+	"Names of the sent files that you have changed since you fetched them from a dependency":                                               "protocol.MaxOverrides",
+	"Names of the sent files and directories that you have only fetched from other jobs; beyond this, they count as yours, with a warning": "protocol.MaxFetched",
+	"Records of what a user's directories have sent and fetched, up to three for each job":                                                 "dirrecord.maxRecords dirrecord.maxBytes",
 
 	"Replicas of a service":                                  "protocol.MaxReplicas",
 	"Open versions that one update replaces":                 "protocol.MaxReplaced",

@@ -17,6 +17,7 @@ import (
 	"github.com/meshnode/meshnode/internal/cli/ui/advice"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/internal/frontend/pipeline"
+	"github.com/meshnode/meshnode/internal/frontend/sent"
 	"github.com/meshnode/meshnode/internal/server/localapi"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -28,9 +29,17 @@ const (
 	slowRetry = 3 * time.Second
 )
 
-// Retry reruns the failed commands of a job as a new job, and prints that job's ID.
+// Retry reruns the failed commands of a job, or those of its latest retry, as a new job. It prints that job's ID.
 func Retry(ctx context.Context, c *localapi.Client, steps *pipeline.Steps, job protocol.CID, o pipeline.RetryOptions, out Output) error {
-	plan, err := steps.PlanRetry(ctx, job, o)
+	latest, err := sent.ToRetry(ctx, c, job)
+	if err != nil {
+		return err
+	}
+	if latest.Job != job {
+		fmt.Fprintf(out.Stderr, "meshnode: continuing the job's latest retry, %s; to go back to the job before it, first run: meshnode job rm %s\n",
+			termtext.Printable(latest.Name), latest.Job)
+	}
+	plan, err := steps.PlanRetry(ctx, latest.Job, o)
 	if err != nil {
 		return err
 	}
@@ -63,6 +72,10 @@ func explainDelay(plan pipeline.RetryPlan, stderr io.Writer) {
 
 // describeRetry says what runs again, and with which files.
 func describeRetry(plan pipeline.RetryPlan, retried api.Retried, stderr io.Writer) {
+	if retried.Repeated {
+		fmt.Fprintf(stderr, "meshnode: the call has already been retried as job %s; if that has failed too, retry that job\n", retried.Job)
+		return
+	}
 	unit := "command"
 	if plan.IsCall {
 		unit = "call"
@@ -80,14 +93,15 @@ func describeRetry(plan pipeline.RetryPlan, retried api.Retried, stderr io.Write
 	if retried.Resumed {
 		fmt.Fprintf(stderr, "meshnode: resuming from %s; to start over instead, cancel the new job and pass --resume=false\n", saved)
 	} else if retried.Checkpoints > 0 {
-		fmt.Fprintf(stderr, "meshnode: ignoring %s, because a file was replaced; to resume instead, cancel the new job and pass --resume\n", saved)
+		fmt.Fprintf(stderr, "meshnode: ignoring %s, because a file was replaced; to resume instead, "+
+			"cancel and remove the new job, and pass --resume\n", saved)
 	} else if plan.IsScript && plan.Spec.Resume == nil {
 		fmt.Fprintln(stderr, "meshnode: starting over, because there is no checkpoint; "+
 			"a program that keeps its own in a directory resumes if you submit it with --checkpoint DIR")
 	}
 	if len(retried.Shadowed) > 0 {
 		fmt.Fprintf(stderr, "meshnode: warning: the retry gets the checkpoint's version of %s; to replace a file there too, "+
-			"cancel the new job, and give --file that file instead of its directory\n", termtext.Printable(quantity.JoinUpTo(retried.Shadowed, ", ", maxShadowed)))
+			"cancel and remove the new job, and give --file that file instead of its directory\n", termtext.Printable(quantity.JoinUpTo(retried.Shadowed, ", ", maxShadowed)))
 	}
 	for _, gone := range retried.Without {
 		fmt.Fprintf(stderr, "meshnode: warning: job %s was removed or has expired, so the retry lacks any files that it returned\n", gone)

@@ -72,6 +72,7 @@ func wait(ctx context.Context, c *localapi.Client, s submitted, stdout, stderr i
 	w.files.Own = true
 	w.files.Project = s.description.Job.Project
 	w.files.Memory = receive.AfterSending(job.Record, job.Inputs, id)
+	w.files.CanFetch = sent.CanFetch(ctx, c)
 	w.inputs = result.Inputs(c, id)
 	w.preparations = progress.Preparations{Names: w.names, Stderr: stderr}
 	stop := lifetime.Start(ctx,

@@ -27,6 +27,7 @@ import (
 	"github.com/meshnode/meshnode/internal/compat/parallel/plan"
 	"github.com/meshnode/meshnode/internal/core/data/bundlefile"
 	"github.com/meshnode/meshnode/internal/frontend/receive"
+	"github.com/meshnode/meshnode/internal/frontend/sent"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -108,6 +109,7 @@ func Run(ctx context.Context, home config.Home, p *plan.Plan, stdout, stderr io.
 	r.files.Project = o.Project
 	record, inputs := r.bundle.Inputs()
 	r.files.Memory = receive.AfterSending(record, inputs, "")
+	r.files.CanFetch = sent.CanFetch(ctx, c)
 	r.noteSent = noteFirstJob(record, inputs)
 	defer r.files.Report(r.errout)
 	defer r.files.Finish()

@@ -60,6 +60,7 @@ func (o Output) withReceiver(
 		return err
 	}
 	files.Memory = receive.Recall(o.Files, attempts)
+	files.CanFetch = sent.CanFetch(ctx, c)
 	err = fetch(files)
 	files.Finish()
 	files.Report(stderr)

@@ -1,6 +1,7 @@
 package bundle
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/meshnode/meshnode/internal/frontend/dirrecord"
@@ -25,4 +26,12 @@ func (b *Bundle) Inputs() (dirrecord.Dir, dirrecord.Inputs) {
 		add(b.shared.entries)
 	}
 	return dir, inputs
+}
+
+// Named returns the local paths that the user has named for every command, with patterns expanded.
+func (b *Bundle) Named() (locals []string) {
+	for _, p := range slices.Concat(b.base, b.absolute) {
+		locals = append(locals, p.Local)
+	}
+	return locals
 }

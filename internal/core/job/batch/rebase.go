@@ -48,7 +48,18 @@ func (e *edit) fromWorkDir(names []string) (paths []string) {
 
 // override makes the named files count instead of those of the retry's dependencies. It does not require
 // protocol.LevelOverrides, because no conflict is known, and a mesh of earlier workers must still take every retry.
+//
+// The files that have changed in the retry's folders no longer count as only fetched.
 func (e *edit) override(m *protocol.Manifest) {
+	changed := map[string]bool{}
+	for _, name := range e.fromWorkDir(slices.Collect(maps.Keys(e.inFolders))) {
+		changed[name] = true
+		for dir := range merge.Parents(name) {
+			changed[dir] = true
+		}
+	}
+	m.Fetched = slices.DeleteFunc(slices.Clone(m.Fetched), func(name string) bool { return changed[name] })
+
 	if len(m.After) > 0 && len(e.named) > 0 && m.Traits().Scripts {
 		named := protocol.Override{Paths: e.fromWorkDir(slices.Collect(maps.Keys(e.named)))}
 		m.Overrides = append(slices.Clip(m.Overrides), named)

@@ -109,7 +109,7 @@ func (s *Service) retry(ctx context.Context, j *job, spec api.RetrySpec) (api.Re
 	if spec.Memory > 0 {
 		m.Limits.Memory, m.Limits.Elastic, m.Require.Memory = spec.Memory, false, spec.Memory
 	}
-	out := api.Retried{Commands: len(tasks), Kept: len(all) - len(tasks), Replaced: edit.replaced(), Without: gone}
+	out := api.Retried{RetryOf: id, Commands: len(tasks), Kept: len(all) - len(tasks), Replaced: edit.replaced(), Without: gone}
 	if spec.Previous {
 		spec.Resume = new(true)
 	}

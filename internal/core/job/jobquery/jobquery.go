@@ -114,6 +114,7 @@ func Parse(in api.JobQuery) (Query, error) {
 	}
 	q := Query{Filter: protocol.JobFilter{Submitter: in.Submitter, Since: in.Since}, Limit: in.Limit, AllOpen: in.AllOpen}
 	q.Person = in.Person
+	q.Filter.RetryOf = in.RetryOf
 	if in.Name != "" {
 		q.Filter.Names = []string{in.Name}
 	}

@@ -143,7 +143,7 @@ func NewManifest(now time.Time, spec *api.JobSpec, stages []protocol.Stage) *pro
 		},
 		Policy: spec.Policy, Require: spec.Require, Env: spec.Env, Access: spec.Access, LeftOut: spec.LeftOut,
 		Ranks: spec.Ranks, Service: spec.Service, Schedule: spec.Schedule,
-		After: spec.After, Conditions: spec.Conditions, Overrides: spec.Overrides,
+		After: spec.After, Conditions: spec.Conditions, Overrides: spec.Overrides, Fetched: spec.Fetched,
 		Created: now, RunUntil: runUntil, KeepUntil: runUntil.Add(orDefault(spec.Keep, protocol.KeepFor)),
 	}
 	if m.Policy.Priority != 0 { // workers look only at the queue that the manifest names

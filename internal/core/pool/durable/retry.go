@@ -59,6 +59,7 @@ func (s *Service) Retry(ctx context.Context, j *Job, name string) (out api.Retri
 		return api.Retried{}, err
 	}
 
+	out.RetryOf = j.ID
 	out.Replaced = []string{}
 	switch earlier, err := s.remoteRetry(ctx, j); {
 	case err != nil:
@@ -67,9 +68,12 @@ func (s *Service) Retry(ctx context.Context, j *Job, name string) (out api.Retri
 		return api.Retried{}, fmt.Errorf("%w: job %s has been replaced by job %s; retry that one instead", api.ErrInput, j.ID, earlier.Job)
 	case earlier.Job.Defined():
 		out.Job = earlier.Job
+		out.Repeated = true
 		return out, nil
 	}
+	earlier, _ := s.localRetry(ctx, j) // the submission decides, so an error here costs only Repeated
 	out.Job, err = s.submit(ctx, r)
+	out.Repeated = earlier.Defined() && earlier == out.Job
 	return out, err
 }
 

@@ -72,6 +72,7 @@ func hasVersion(all []shellcmd.Version, v *shellcmd.Version) bool {
 type inheritance struct {
 	sent, returned []File   // the entries of each side that count
 	conflicts      []string // the sorted paths at which a dependency's change has displaced one of the submitter's
+	foreign        []string // the sorted paths of other jobs' files that were kept out of a dependency's directory
 }
 
 // The versions that a path can have in the merge. Only their equality matters.
@@ -82,11 +83,15 @@ const (
 )
 
 // inherit merges the files that a script is sent with those that its dependencies have returned, which are in s. A
-// conflict goes to the dependency. The paths of the overrides start at workDir.
-func (s *Source) inherit(sent []File, overrides protocol.Overrides, workDir string) inheritance {
+// conflict goes to the dependency. The paths in known start at workDir.
+func (s *Source) inherit(sent []File, known Knowledge, workDir string) inheritance {
+	overridden := s.overridden(known.Overrides, workDir)
+	fetched := pathSetOf(workDir, known.Fetched)
+	isFetched := func(name string) bool { return fetched.covers(name) && !overridden[name] }
+	sent, foreign := s.withoutForeign(sent, isFetched, workDir)
+
 	sentFiles, returnedFiles := filesByName(sent), filesByName(s.Files)
 	ours, theirs := listingOf(sentFiles, sentVersion), listingOf(returnedFiles, returnedVersion)
-	overridden := s.overridden(overrides, workDir)
 
 	allReturned := map[string][]File{}
 	for _, f := range slices.Concat(s.Files, s.Dropped) {
@@ -109,6 +114,8 @@ func (s *Source) inherit(sent []File, overrides protocol.Overrides, workDir stri
 			base[name] = sentVersion
 		case len(h.Jobs) == 0:
 			base[name] = theirs[name]
+		case isFetched(name): // it is no change of the submitter's
+			base[name] = sentVersion
 		default:
 			base[name] = earlierVersion
 		}
@@ -119,6 +126,7 @@ func (s *Source) inherit(sent []File, overrides protocol.Overrides, workDir stri
 		sent:      s.withoutRemovedDirs(surviving(sent, merged, sentVersion), merged),
 		returned:  surviving(s.Files, merged, returnedVersion),
 		conflicts: conflicts,
+		foreign:   foreign,
 	}
 
 	var changedAt []time.Time // when the submitter wrote each file that is not a dependency's
@@ -129,6 +137,50 @@ func (s *Source) inherit(sent []File, overrides protocol.Overrides, workDir stri
 	}
 	s.predate(in.returned, changedAt)
 	return in
+}
+
+// pathSet is a set of names in a task's directory.
+type pathSet map[string]bool
+
+func pathSetOf(dir string, paths []string) pathSet {
+	set := pathSet{}
+	for _, name := range paths {
+		set[path.Join(dir, name)] = true
+	}
+	return set
+}
+
+// covers reports whether the set has a name, or a directory above it.
+func (set pathSet) covers(name string) bool { return set[name] || set.hasParentOf(name) }
+
+func (set pathSet) hasParentOf(name string) bool {
+	for dir := range merge.Parents(name) {
+		if set[dir] {
+			return true
+		}
+	}
+	return false
+}
+
+// withoutForeign takes the fetched entries out of the directories that a dependency has returned whole. For example, a
+// dependency returns two shards, and the submitter still has four from an earlier run. It also returns the sorted names
+// of the files among them that the dependencies know nothing of.
+func (s *Source) withoutForeign(sent []File, isFetched func(name string) bool, workDir string) (kept []File, foreign []string) {
+	whole := pathSet{}
+	for _, f := range s.Files {
+		if f.Folder && f.Name != workDir { // a report names a directory only if it is new, or selected as a whole
+			whole[f.Name] = true
+		}
+	}
+	for _, f := range sent {
+		if !isFetched(f.Name) || !whole.hasParentOf(f.Name) {
+			kept = append(kept, f)
+		} else if _, isTouched := s.Histories[f.Name]; !isTouched && !f.Folder {
+			foreign = append(foreign, f.Name)
+		}
+	}
+	slices.Sort(foreign)
+	return kept, foreign
 }
 
 // overridden returns the names whose returned versions the submitter has seen, and has changed since.

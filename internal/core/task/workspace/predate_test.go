@@ -32,7 +32,7 @@ func TestDependencysFilesPredateTheEditThatTheyLack(t *testing.T) {
 		{[]File{file("header", 1), file("source", 20)}, []string{"header", "object", "program", "source"}},
 		{[]File{file("source", 2), file("object", 30)}, []string{"source", "object", "program"}}, // it was fetched
 	} {
-		in := s.inherit(c.sent, nil, ".")
+		in := s.inherit(c.sent, Knowledge{}, ".")
 		var d Dir
 		err := d.Open(filepath.Join(t.TempDir(), "task"), "")
 		if err == nil {

@@ -20,9 +20,15 @@ type Inherited struct {
 	Warnings []string
 }
 
+// Knowledge is what only the submitter knows about the files that it has sent. The paths start at the working directory.
+type Knowledge struct {
+	Overrides protocol.Overrides
+	Fetched   protocol.Fetched
+}
+
 // ReadInherited merges the files of a script with those that its dependencies have returned, which are in the source
 // in dir, if that is not "". It returns the shared files that count.
-func ReadInherited(dir string, e *shellcmd.Command, shared []File, overrides protocol.Overrides) ([]File, Inherited, error) {
+func ReadInherited(dir string, e *shellcmd.Command, shared []File, known Knowledge) ([]File, Inherited, error) {
 	if dir == "" {
 		return shared, Inherited{}, nil
 	}
@@ -38,11 +44,16 @@ func ReadInherited(dir string, e *shellcmd.Command, shared []File, overrides pro
 			isOwn[f.Name] = true
 		}
 	}
-	merged := source.inherit(sent, overrides, e.WorkDir())
+	merged := source.inherit(sent, known, e.WorkDir())
 
 	in := Inherited{Returned: map[string]bool{}, Replaced: maps.Clone(isOwn), Warnings: source.Warnings}
 	if len(merged.conflicts) > 0 {
-		in.Warnings = append(in.Warnings, conflictWarning(e, merged.conflicts))
+		in.Warnings = append(in.Warnings, "the script did not get your version of these files, because a job before it has changed them too: "+
+			listNames(e, merged.conflicts))
+	}
+	if len(merged.foreign) > 0 {
+		in.Warnings = append(in.Warnings, "the script got the directory that a job before it has returned, without these files, "+
+			"which you had fetched from another job: "+listNames(e, merged.foreign)+"; to send one, name it with --file")
 	}
 	for _, f := range merged.returned {
 		in.Returned[f.Name] = true
@@ -59,11 +70,11 @@ func ReadInherited(dir string, e *shellcmd.Command, shared []File, overrides pro
 	return append(files, merged.returned...), in, nil
 }
 
-func conflictWarning(e *shellcmd.Command, conflicts []string) string {
+// listNames names entries of the task's directory in a warning.
+func listNames(e *shellcmd.Command, entries []string) string {
 	var names []string
-	for _, name := range conflicts {
+	for _, name := range entries {
 		names = append(names, strings.ToValidUTF8(e.FromWorkDir(name), "?"))
 	}
-	return "the script did not get your version of these files, because a job before it has changed them too: " +
-		quantity.JoinUpTo(names, ", ", maxConflicts)
+	return quantity.JoinUpTo(names, ", ", maxConflicts)
 }

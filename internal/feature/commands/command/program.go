@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/meshnode/meshnode/internal/core/task/workspace"
 	"github.com/meshnode/meshnode/internal/feature/access/attach"
 	"github.com/meshnode/meshnode/internal/feature/sandbox"
 	"github.com/meshnode/meshnode/internal/feature/subprocess"
@@ -48,8 +49,8 @@ type Files struct {
 	// Set and After, if set, are the absolute directories of a workspace.Source. They hold the files
 	// that a job's commands share, and those that the jobs before it returned.
 	Set, After string
-	// Overrides decides between the two.
-	Overrides protocol.Overrides
+	// Known decides between the two.
+	Known workspace.Knowledge
 	// Owner, if set, lets runs with the same owner reuse each other's untouched files. The content at the
 	// paths of their files must then never change.
 	Owner string
@@ -68,7 +69,7 @@ func (f Files) key() string {
 	if f.keptFor() == "" {
 		return ""
 	}
-	return fmt.Sprintf("%x", sha256.Sum256(fmt.Appendf(nil, "%q %q %q %#v %#v", f.Owner, f.Set, f.After, f.Shipped, f.Overrides)))
+	return fmt.Sprintf("%x", sha256.Sum256(fmt.Appendf(nil, "%q %q %q %#v %#v", f.Owner, f.Set, f.After, f.Shipped, f.Known)))
 }
 
 // Script gives a command a checkpoint. The log of a Batch then includes its standard output.

@@ -68,7 +68,7 @@ func (d *taskDir) list(t *task, e *shellcmd.Command) ([]workspace.File, error) {
 	if err != nil {
 		return nil, err
 	}
-	files, d.inherited, err = workspace.ReadInherited(t.Files.After, e, append(files, set.Files...), t.Files.Overrides)
+	files, d.inherited, err = workspace.ReadInherited(t.Files.After, e, append(files, set.Files...), t.Files.Known)
 	return files, err
 }
 

@@ -8,6 +8,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/protocol"
 )
 
 // JobQuery is an api.JobQuery in a URL. A node of an earlier release knows at most the limit.
@@ -17,6 +18,7 @@ type JobQuery struct {
 	Name        string `url:"name"`
 	Submitter   string `url:"submitter"`
 	Person      string `url:"person"`
+	RetryOf     string `url:"retry_of"`
 	States      string `url:"state"` // separated by commas
 	Since       string `url:"since"` // RFC 3339
 	SkipActors  bool   `url:"skip_actors"`
@@ -30,6 +32,7 @@ func EncodeJobQuery(q api.JobQuery) JobQuery {
 		N: q.Limit, AllOpen: q.AllOpen, SkipActors: !q.CheckActors, SkipBacklog: q.SkipBacklog, Calls: q.DescribeCalls,
 		Name: q.Name, Submitter: q.Submitter.String(), Person: q.Person, States: strings.Join(q.States, ","),
 	}
+	out.RetryOf = q.RetryOf.String()
 	if !q.Since.IsZero() {
 		out.Since = q.Since.UTC().Format(time.RFC3339Nano)
 	}
@@ -48,6 +51,11 @@ func (q JobQuery) Decode() (out api.JobQuery, err error) {
 	if q.Submitter != "" {
 		if out.Submitter, err = peer.Decode(q.Submitter); err != nil {
 			return out, fmt.Errorf("%w: the submitter must be a node's ID, not %q", api.ErrInput, q.Submitter)
+		}
+	}
+	if q.RetryOf != "" {
+		if out.RetryOf, err = protocol.ParseCID(q.RetryOf); err != nil {
+			return out, fmt.Errorf("%w: retry_of must be a job's ID, not %q", api.ErrInput, q.RetryOf)
 		}
 	}
 	if q.Since != "" {

@@ -18,7 +18,7 @@ var (
 	// Plan takes a job specification. It reports the same progress, and returns the job's plan.
 	Plan = transfer[Submission, api.Plan]("POST /v1/plan")
 	// Jobs returns all jobs, newest first. With `?limit=N`, it returns only the newest N, and with
-	// `&all_open=true` also older open ones. It [filters](job-lists.md) by `name`, `submitter`, `state` and `since`.
+	// `&all_open=true` also older open ones. It [filters](job-lists.md) by `name`, `submitter`, `state`, `since` and `retry_of`.
 	Jobs = call[JobQuery, []api.JobStatus]("GET /v1/jobs", watched)
 	// ListJobs returns `{"jobs", "offline", "silent", "silent_regions"}`: the same list, and the number
 	// of members and regions that it does not cover. See [`api.JobList`](../../api/job_list.go) for the other fields.
