@@ -53,6 +53,15 @@ func (m *Mesh) CheckListed(j *Job, status Verdict, list []Listed, now time.Time)
 	return []Failure{m.Fail(WrongResult, j, now, "%s; it is listed as %+v", why, own).With("list")}
 }
 
+// LatestAttempt returns the job that job retry continues: the last retry of j that has not been removed, or else j.
+func (m *Mesh) LatestAttempt(j *Job) *Job {
+	retry := find(m.Jobs, func(other *Job) bool { return other.isRetry() && other.Follows == j && !other.Removed })
+	if retry == nil || j.IsDurable() {
+		return j
+	}
+	return m.LatestAttempt(retry)
+}
+
 // whyIncomplete says which items a job's own entries should have had, or returns "". The retry of a batch leaves out the
 // items that have a value.
 func (j *Job) whyIncomplete(own, list []Listed) string {
@@ -82,7 +91,8 @@ func (j *Job) whyIncomplete(own, list []Listed) string {
 func (m *Mesh) whyMislisted(j *Job, status Verdict, l Listed, now time.Time) string {
 	// The items of a batch that has not succeeded may have ended earlier, each in its own way.
 	hasEndedEarlier := l.State == Succeeded || l.State == Failed
-	mayDiffer := j.IsBatch() && hasEndedEarlier && (status == Failed || status == Canceled)
+	isUnsuccessful := status == Failed || status == Canceled
+	mayDiffer := j.IsBatch() && hasEndedEarlier && isUnsuccessful
 
 	var retriedBy string
 	if retry := m.RetryOf(j); retry != nil && l.State != Succeeded {

@@ -54,6 +54,7 @@ func (m *Mesh) CheckFetch(j *Job, f Fetch, now time.Time) (failures []Failure) {
 	if mustFitVerdict && (f.Status == 0) != (j.Verdict() == Succeeded) {
 		fail(WrongStatus, "fetch", "it has %s, but its fetch has the status %d: %s", j.Verdict(), f.Status, f.Messages)
 	}
+	defer j.Owner.Project.noteBrought(f)
 	if !j.outcome.isPredictable() {
 		return failures
 	}
@@ -109,10 +110,13 @@ func (j *Job) merge(path, ours string) merged {
 	either := append([]string{ours}, theirs...)
 	fetched := j.Owner.Project.fetched
 	_, wasFetched := fetched[j][path]
-	earlier, isFromEarlier := fetched[j.Follows][path]
-	isFromEarlier = isFromEarlier && j.isRetry() && ours == earlier
+	isFromEarlier := slices.ContainsFunc(j.earlierAttempts(), func(attempt *Job) bool {
+		earlier, has := fetched[attempt][path]
+		return has && ours == earlier
+	})
 	supersedesEarlier := j.Verdict() == Succeeded && j.selects(path) && !j.Op.Has(story.Array)
 	theirsIsChange := returned.isChange || len(theirs) > 0 && theirs[0] != sent
+	replacesFetched := theirsIsChange && !slices.Contains(theirs, "") && j.Owner.Project.isOnlyFetched(path, ours)
 
 	switch {
 	case wasFetched && ours == "": // a missing output is written again
@@ -123,6 +127,8 @@ func (j *Job) merge(path, ours string) merged {
 		return merged{versions: either, why: "put-back"}
 	case wasFetched && slices.Contains(theirs, ours):
 		return merged{versions: theirs, why: "fetched-again"}
+	case replacesFetched:
+		return merged{versions: theirs, why: "only-fetched"}
 	case wasFetched:
 		return merged{versions: []string{ours}, why: "changed-since-fetch"}
 	case isFromEarlier && len(theirs) > 0:

@@ -55,21 +55,36 @@ func (j *Job) origins(index string, files program.Tree) []state {
 		return []state{fresh}
 	}
 
-	first := j.Follows
-	origins := []state{fresh}
-	states := first.runLocally(index, state{files: first.outcome.start.files})
-	for _, s := range states[1 : len(states)-1] {
-		if first.isCheckpoint(s.step) {
-			if replaced != "" {
+	earlier := j.Follows
+	var origins []state
+	for _, from := range earlier.origins(index, earlier.outcome.start.files) {
+		saved := earlier.checkpoints(index, from)
+		if replaced != "" {
+			for _, s := range saved {
 				s.files[replaced] = j.sent[replaced]
 			}
-			origins = append(origins, s)
 		}
-	}
-	if first.outcome.verdict == Failed && first.outcome.wasCalm {
-		return origins[len(origins)-1:]
+		if from.step == 0 {
+			saved = slices.Insert(saved, 0, fresh)
+		}
+		if earlier.outcome.verdict == Failed && earlier.outcome.wasCalm {
+			saved = saved[len(saved)-1:]
+		}
+		origins = append(origins, saved...)
 	}
 	return origins
+}
+
+// checkpoints returns the states that a task saves, beginning with the one from which it has resumed.
+func (j *Job) checkpoints(index string, from state) (saved []state) {
+	from.files = maps.Clone(from.files)
+	states := j.runLocally(index, from)
+	for _, s := range states[:len(states)-1] {
+		if s.step > 0 && j.isCheckpoint(s.step) {
+			saved = append(saved, s)
+		}
+	}
+	return saved
 }
 
 func (j *Job) isCheckpoint(step int) bool {

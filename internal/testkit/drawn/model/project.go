@@ -19,10 +19,15 @@ type Project struct {
 	// fetched has the versions that have arrived from each job, by path. The version "" is a removal. Its values are
 	// never changed, so snapshots share them.
 	fetched map[*Job]map[string]string
+	// brought has every version that a fetch has put at a path, even if the model could not predict its job.
+	brought map[version]bool
 }
 
+// version is the content of a path.
+type version struct{ path, content string }
+
 func newProject() *Project {
-	return &Project{Variable: "value-0", fetched: map[*Job]map[string]string{}}
+	return &Project{Variable: "value-0", fetched: map[*Job]map[string]string{}, brought: map[version]bool{}}
 }
 
 // NewEdit returns a content that the user has not written before.
@@ -45,8 +50,20 @@ func (p *Project) isFetched(path, content string) bool {
 }
 
 func (p *Project) snapshot() Project {
-	return Project{Variable: p.Variable, edits: slices.Clone(p.edits), fetched: maps.Clone(p.fetched)}
+	return Project{Variable: p.Variable, edits: slices.Clone(p.edits), fetched: maps.Clone(p.fetched), brought: maps.Clone(p.brought)}
 }
+
+// noteBrought records the files that a fetch has written.
+func (p *Project) noteBrought(f Fetch) {
+	for path, content := range f.After.Files {
+		if content != f.Before.Files[path] && !p.isEdit(content) {
+			p.brought[version{path, content}] = true
+		}
+	}
+}
+
+// isOnlyFetched reports whether a version of a path has come from some job, and so is not the user's.
+func (p *Project) isOnlyFetched(path, content string) bool { return p.brought[version{path, content}] }
 
 // noteFetched records which of a job's changes the project now has.
 func (p *Project) noteFetched(j *Job, local program.Tree) {

@@ -33,7 +33,7 @@ func (j *Job) start() start {
 	for path, source := range sources {
 		theirs := source.outcome.returned[path]
 		isPassedOn := !theirs.isChange && source.After != nil
-		if len(theirs.versions) > 1 || isPassedOn || path == j.Op.Value(story.Replace) {
+		if len(theirs.versions) > 1 || isPassedOn || j.hasReplaced(path) {
 			return start{}
 		}
 		s.merge(j, path, source)
@@ -60,7 +60,7 @@ func (s *start) merge(j *Job, path string, source *Job) {
 		if theirs == "" {
 			s.traits[path] = "removed-by-dependency"
 		}
-		if !j.isBase(path, ours) {
+		if !j.isBase(path, ours) && !knowledge.isOnlyFetched(path, ours) {
 			s.conflicts = append(s.conflicts, path)
 		}
 	}
@@ -81,10 +81,23 @@ func (j *Job) dependencies() []*Job {
 	return append(j.After.dependencies(), j.After)
 }
 
-// firstAttempt returns the job that a retry repeats, or else j.
+// earlierAttempts returns the jobs that a retry continues, the latest first.
+func (j *Job) earlierAttempts() (attempts []*Job) {
+	for ; j.isRetry(); j = j.Follows {
+		attempts = append(attempts, j.Follows)
+	}
+	return attempts
+}
+
+// firstAttempt returns the job with which a chain of retries has begun, or else j.
 func (j *Job) firstAttempt() *Job {
-	if j.isRetry() {
-		return j.Follows
+	for j.isRetry() {
+		j = j.Follows
 	}
 	return j
+}
+
+// hasReplaced reports whether a retry, or one before it, was given a new version of a path.
+func (j *Job) hasReplaced(path string) bool {
+	return j.isRetry() && (path == j.Op.Value(story.Replace) || j.Follows.hasReplaced(path))
 }

@@ -48,9 +48,10 @@ func (p *player) submitArgs(j *model.Job) []string {
 	return slices.Concat([]string{"submit"}, flags, []string{file})
 }
 
-// meshName returns a job's name in the mesh, which the versions of a service share.
+// meshName returns a job's name in the mesh, which the versions of a service share. So do a script and its repetitions.
 func meshName(j *model.Job) string {
-	if j.Op.Has(story.Update) {
+	isRepeated := j.Kind() == story.Script && j.Op.Has(story.Again) && !j.Follows.Op.Has(story.Retry)
+	if j.Op.Has(story.Update) || isRepeated {
 		return meshName(j.Follows)
 	}
 	return j.Name()
@@ -81,8 +82,8 @@ func (p *player) flag(j *model.Job, option story.Option) string {
 	return switches[option.Name]
 }
 
-// retryArgs returns the command line that submits a retry.
-func retryArgs(j *model.Job) []string {
+// retryArgs returns the command line that submits j as a retry of a job.
+func retryArgs(j *model.Job, job string) []string {
 	args := []string{"job", "retry"}
 	if j.Op.Has(story.Resume) {
 		args = append(args, "--resume")
@@ -90,7 +91,7 @@ func retryArgs(j *model.Job) []string {
 	if j.Op.Has(story.Replace) {
 		args = append(args, "--file="+j.Op.Value(story.Replace))
 	}
-	args = append(args, j.Follows.ID)
+	args = append(args, job)
 	if j.Op.Has(story.Fixed) {
 		args = append(args, j.Script.File())
 	}

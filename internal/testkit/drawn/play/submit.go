@@ -178,7 +178,8 @@ func (p *player) findID(j *model.Job) bool {
 	reply := p.runQuietly(Command{Node: j.Owner.Name(), Args: []string{"job", "ls", "--json"}})
 	_ = json.Unmarshal([]byte(reply.Stdout), &jobs) // a failed command lists nothing
 	for _, s := range jobs {
-		if s.Name == j.Name() {
+		isEarlier := slices.ContainsFunc(p.mesh.Jobs, func(other *model.Job) bool { return other.ID == s.Job })
+		if s.Name == meshName(j) && !isEarlier {
 			j.ID = s.Job
 		}
 	}
@@ -239,8 +240,9 @@ func (p *player) startMap(j *model.Job) {
 // isWorthRetrying waits for a job, and reports whether its own commands or calls have then failed or were canceled.
 func (p *player) isWorthRetrying(j *model.Job) bool {
 	hasCommands := j.Kind() == story.Script || j.Kind() == story.Each
-	hasNewCalls := j.IsDurable() && p.mesh.RetryOf(j) == nil // a call is retried only once
-	if !hasCommands && !hasNewCalls || j.Op.Has(story.Retry) || j.Removed {
+	hasNewCalls := j.IsDurable() && !j.Op.Has(story.Retry) && p.mesh.RetryOf(j) == nil // a call is retried only once
+	canRetry := hasCommands || hasNewCalls
+	if !canRetry || j.Removed {
 		return false
 	}
 	if !p.conclude(j, userTimeout) || j.Verdict() == model.Succeeded {
@@ -249,15 +251,19 @@ func (p *player) isWorthRetrying(j *model.Job) bool {
 	return j.After == nil || !j.After.Removed && j.After.Verdict() == model.Succeeded
 }
 
-// retry repeats a job that has ended without success.
+// retry repeats a job that has ended without success. The user names the job Of, even if that has been retried before.
 func (p *player) retry(op story.Op) bool {
-	first := p.mesh.Job(op.Value(story.Of))
-	if first == nil || p.mesh.Job(op.Target) != nil || !p.isWorthRetrying(first) {
+	named := p.mesh.Job(op.Value(story.Of))
+	if named == nil || named.Removed || p.mesh.Job(op.Target) != nil {
+		return false
+	}
+	first := p.mesh.LatestAttempt(named)
+	if !p.isWorthRetrying(first) {
 		return false
 	}
 
 	j := &model.Job{Script: first.Script, Owner: first.Owner, After: first.After, Follows: first}
-	j.Op = first.Op.Without(story.Wait, story.Again)
+	j.Op = first.Op.Without(story.Wait, story.Again, story.Retry, story.Fixed, story.Replace, story.Resume)
 	j.Op.Target = op.Target
 	j.Op = j.Op.With(story.Retry, "")
 	if j.IsDurable() {
@@ -281,5 +287,22 @@ func (p *player) retry(op story.Op) bool {
 
 	j.Submitted = time.Now()
 	j.Capture(list(p.projectDir(j.Owner)).Files)
-	return p.accept(j, p.runInProject(j.Owner, retryArgs(j)...))
+	reply := p.runInProject(j.Owner, retryArgs(j, p.reference(named))...)
+	if reply.Status == 0 && strings.Contains(reply.Stderr, "latest retry") != (first != named) {
+		p.failJob(model.WrongResult, j, "it must continue %s, and has printed: %s", first.Name(), reply.Stderr)
+	}
+	return p.accept(j, reply)
+}
+
+// reference returns how its owner refers to a job. That is its name if it was submitted again under that name, and is
+// certainly the newest of them.
+func (p *player) reference(j *model.Job) string {
+	if !j.Op.Has(story.Again) {
+		return j.ID
+	}
+	namesakes := slices.DeleteFunc(slices.Clone(p.mesh.Jobs), func(other *model.Job) bool { return meshName(other) != meshName(j) })
+	if namesakes[len(namesakes)-1] != j || !p.mesh.IsCalm(namesakes[0].Submitted, time.Now()) {
+		return j.ID
+	}
+	return meshName(j)
 }

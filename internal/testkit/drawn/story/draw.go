@@ -122,6 +122,7 @@ func Draw(d Driver, seed uint64) Story {
 	if slices.Contains(d.Features(), Durable) {
 		g.drawVariations(seed)
 	}
+	g.drawRepetition(seed)
 	return g.story
 }
 

@@ -63,3 +63,33 @@ func (g *generator) mayFail(job Op) bool {
 	isCanceled := slices.ContainsFunc(g.story, func(op Op) bool { return op.Verb == Cancel && op.Target == job.Target })
 	return isCanceled || slices.Contains(job.Words(), Word(program.Exit))
 }
+
+// repetitionShare of the stories with a script that fails end as drawRepetition says.
+const repetitionShare = 0.5
+
+// drawRepetition submits a script that fails again under its name, and retries that twice. The first retry fails too.
+// It draws from a stream of its own.
+func (g *generator) drawRepetition(seed uint64) {
+	g.rand = rand.New(rand.NewPCG(seed, 2))
+	at := slices.IndexFunc(g.story, func(op Op) bool {
+		return op.Verb == Script && slices.Contains(op.Words(), Word(program.Exit)) && !op.Has(Copies)
+	})
+	hasExpired := slices.ContainsFunc(g.story, func(op Op) bool { return op.Verb == Expire })
+	if at < 0 || hasExpired || !g.chance(repetitionShare) {
+		return
+	}
+
+	script := g.story[at]
+	again := Op{Verb: Again, Target: g.newJobName()}.With(Of, script.Target)
+	g.add(again)
+	for _, isLast := range []bool{false, true} {
+		retry := g.drawRetryOptions(Op{Verb: Retry, Target: g.newJobName()}.With(Of, again.Target))
+		if !isLast {
+			retry = retry.Without(Fixed)
+		}
+		g.add(retry)
+		if g.maybe(Fetch, 0.5) {
+			g.add(Op{Verb: Fetch, Target: retry.Target})
+		}
+	}
+}

@@ -37,8 +37,8 @@ const (
 	Call     Word = "call"     // a job of a Go function
 	Map      Word = "map"      // node.Map
 	Crowd    Word = "crowd"    // a script for each slot of each worker, which preempts
-	Again    Word = "again"    // submits the job Of once more
-	Retry    Word = "retry"    // meshnode job retry, or Job.Retry for a durable call, of the job Of
+	Again    Word = "again"    // submits the job Of once more; a script keeps its name in the mesh
+	Retry    Word = "retry"    // meshnode job retry, or Job.Retry for a durable call, of the job Of, which may have been retried before
 	Update   Word = "update"   // replaces the service Of
 )
 
