@@ -87,6 +87,22 @@ func (t *claimTracker) noteUnstarted(now time.Time, from peer.ID, tasks []protoc
 	}
 }
 
+// noteEarlierStarts records when the runs began that this coordinator has not awarded, for example before its node
+// restarted. The time is from the worker's clock, so it is only shown, and decides nothing.
+func (t *claimTracker) noteEarlierStarts(from peer.ID, held *protocol.Claim) {
+	for i, generation := range lists.First(held.Running, held.Generations) {
+		k := held.Tasks[i]
+		index := t.indexOf(k, from)
+		if index == nil || generation == 0 {
+			continue
+		}
+		if c := index.of[k]; c.awarded.IsZero() && c.since.IsZero() {
+			c.since = time.UnixMilli(generation)
+			index.set(k, c)
+		}
+	}
+}
+
 // noteParents records the runs that have subtasks.
 func (t *claimTracker) noteParents(from peer.ID, tasks []protocol.Key) {
 	for _, k := range tasks {

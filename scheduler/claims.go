@@ -27,12 +27,21 @@ type claim struct {
 	running   bool
 	isParent  bool      // see protocol.Claim
 	began     time.Time // when a heartbeat first reported it as running
+	since     time.Time // when its node says that it began; zero if this coordinator has awarded it
 	stopped   time.Time // when its node was last told to stop it
 	replica   replicaClaim
 
 	generation int64 // see protocol.Claim
 	stopping   bool  // its node has reported that it is stopping the run
 	superseded bool  // this coordinator has preferred another run
+}
+
+// runTime returns how long the claim's task has been running.
+func (c claim) runTime(now time.Time) time.Duration {
+	if !c.since.IsZero() && c.since.Before(c.began) {
+		return max(0, now.Sub(c.since))
+	}
+	return max(0, now.Sub(c.began))
 }
 
 // claimIndex indexes claims by task and by node. A large mesh holds tens of thousands of short tasks,

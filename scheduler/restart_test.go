@@ -50,3 +50,26 @@ func TestClaimDuringRestart(t *testing.T) {
 		}
 	}
 }
+
+// TestRunTimeAfterRestart checks that a coordinator shows the whole time of a run that began before it did.
+func TestRunTimeAfterRestart(t *testing.T) {
+	for name, c := range map[string]struct{ age, want time.Duration }{
+		"it began an hour ago":        {time.Hour, time.Hour + time.Second},
+		"the worker's clock is ahead": {-time.Hour, time.Second},
+	} {
+		s, now := aloneCoordinator(3, scriptManifest(1))
+		s.Begin(now)
+		worker := s.cluster.live[slices.IndexFunc(s.cluster.live, func(n Node) bool { return n.ID != s.self })].ID
+		held := &protocol.Claim{Tasks: []protocol.Key{{}}, Running: 1, Generations: []int64{now.Add(-c.age).UnixMilli()}}
+		s.Pinged(now, worker, 1, held.Tasks, held.Running)
+		s.PingedRuns(now, worker, held)
+
+		now = now.Add(time.Second)
+		if got := s.State(now).RunTime.Truncate(time.Millisecond); got != c.want {
+			t.Errorf("%s: the job has run for %v, want %v", name, got, c.want)
+		}
+		if runs := s.LiveRuns(now); len(runs) != 1 || runs[0].Took.Truncate(time.Millisecond) != c.want {
+			t.Errorf("%s: the runs are %+v, want one of %v", name, runs, c.want)
+		}
+	}
+}

@@ -51,6 +51,7 @@ type lead struct{ first, last time.Time }
 func (s *Steward) PingedRuns(now time.Time, from peer.ID, c *protocol.Claim) (out []Effect) {
 	s.claims.noteUnstarted(now, from, c.Unstarted)
 	s.claims.noteParents(from, c.Parents)
+	s.claims.noteEarlierStarts(from, c)
 	if s.tracksSupply(from) {
 		s.supply.pinged(now, from, c)
 	}
@@ -252,7 +253,7 @@ func (s *Steward) LiveRuns(now time.Time) (out []protocol.LiveRun) {
 }
 
 func (s *Steward) describeRun(now time.Time, k protocol.Key, c claim) protocol.LiveRun {
-	run := protocol.LiveRun{Task: k, Worker: c.by, Took: max(0, now.Sub(c.began))}
+	run := protocol.LiveRun{Task: k, Worker: c.by, Took: c.runTime(now)}
 	heard := s.claims.heardAt(c)
 	if now.Sub(heard) < protocol.ClaimTTL {
 		return run

@@ -168,7 +168,7 @@ func (s *Steward) describeOpen(now time.Time, st *protocol.JobState) {
 	var nodes []peer.ID
 	for k, c := range s.claims.primary.of {
 		if c.running && !s.plan.isDone(k) && len(s.plan.Manifest.Stages[k.Stage].Steps) > 0 {
-			nodes, st.RunTime = append(nodes, c.by), max(st.RunTime, now.Sub(c.began))
+			nodes, st.RunTime = append(nodes, c.by), max(st.RunTime, c.runTime(now))
 		}
 	}
 	slices.Sort(nodes)
