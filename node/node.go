@@ -49,6 +49,19 @@ func New(cfg Config) (*Node, error) {
 	return n, nil
 }
 
+// CheckRestart makes the checks of New for a directory in which a node is running, and leaves that node alone. Like
+// Config.Restart, it is for the module's own program.
+func CheckRestart(cfg Config) error {
+	if err := cfg.validate(); err != nil {
+		return err
+	}
+	features, inner := &featureSet{cfg: cfg}, cfg.core()
+	if err := features.checkMachine(&inner); err != nil {
+		return err
+	}
+	return core.CheckRestart(inner)
+}
+
 // Start calls New and Run, and returns when the node is ready. The node runs until ctx is canceled
 // or Close is called, and Close returns the error of Run. Start fails as New and Run do, and with the
 // error of a ctx that is canceled before the node is ready.

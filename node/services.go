@@ -81,6 +81,7 @@ func (fs *featureSet) openCore() (err error) {
 }
 
 // checkMachine prepares what the configuration asks of this machine. If that fails, the node has not founded a mesh yet.
+// CheckRestart calls it too, so a feature checks its settings here, and not when it opens.
 func (fs *featureSet) checkMachine(cfg *core.Config) (err error) {
 	if fs.cfg.SwarmKey != "" {
 		if fs.swarmKey, err = ipfs.ReadSwarmKey(fs.cfg.SwarmKey); err != nil {

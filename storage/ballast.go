@@ -14,6 +14,7 @@ import (
 )
 
 const (
+	ballastDir   = "ballast"
 	ballastFiles = 8
 	ballastBytes = 512 << 10 // per file; together they fit a log, a table being flushed and the manifest
 	// ballastRetryDelay is the time to wait after a failed attempt to restore the ballast.

@@ -102,6 +102,15 @@ func OpenConfig(cfg Config) (*Store, error) {
 	return openOn(vfs.Default, cfg)
 }
 
+// CheckRoom returns ErrFull if the disk is too full to open the store in dir. Another process may have it open.
+func CheckRoom(dir string) error {
+	s := &Store{dir: dir, ballast: newBallast(vfs.Default, filepath.Join(dir, ballastDir))}
+	if err := s.checkSpace(openReserve); err != nil {
+		return fmt.Errorf("opening the store in %s: %w", dir, wrapFull(err))
+	}
+	return nil
+}
+
 // openOn is like OpenConfig with a custom file system for the database.
 func openOn(disk vfs.FS, cfg Config) (*Store, error) {
 	s := &Store{dir: cfg.Dir, raw: rawBlocks{dir: cfg.Dir}, synced: syncMarker{cfg.Dir}, disk: disk, usage: newUsage(), verified: newVerifiedSet()}
@@ -129,7 +138,7 @@ func (s *Store) open(volatile bool) error {
 	if err := os.RemoveAll(filepath.Join(s.dir, snapshotDir)); err != nil {
 		return err
 	}
-	s.ballast = newBallast(s.disk, filepath.Join(s.dir, "ballast"))
+	s.ballast = newBallast(s.disk, filepath.Join(s.dir, ballastDir))
 	if volatile {
 		s.ballast.dir = ""
 	}

@@ -11,7 +11,9 @@ import (
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/base/lifetime"
+	"github.com/meshnode/meshnode/internal/core/net/mesh"
 	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/storage"
 )
 
 // ErrStray is node.ErrStray.
@@ -55,6 +57,15 @@ func New(cfg Config) (*Node, error) {
 	}
 	n.announce()
 	return n, nil
+}
+
+// CheckRestart returns the error with which New would refuse the directory, where a node is running. The
+// configuration must be valid.
+func CheckRestart(cfg Config) error {
+	if err := storage.CheckRoom(cfg.Path(StoreDir)); err != nil {
+		return err
+	}
+	return mesh.CheckRestart(cfg.mesh())
 }
 
 // Start calls Run, and returns when the node is ready. Close then returns the error of Run. If Start fails, the node

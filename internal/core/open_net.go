@@ -20,15 +20,25 @@ import (
 	"github.com/meshnode/meshnode/protocol"
 )
 
-func (n *Node) openNetwork() (err error) {
-	c, faults, boot := n.Config, n.Config.Faults, cmp.Or(n.Config.Boot, rand.Uint64()|1)
-	n.Clock.Skew = faults.Skew
-	n.Mesh, err = mesh.New(mesh.Config{
+// mesh returns the part of c that the mesh needs.
+func (c Config) mesh() mesh.Config {
+	return mesh.Config{
 		Dir: c.Path(MeshDir), Name: c.Name, Version: c.Version, Listen: c.Listen, Announce: c.Announce, Join: c.Join, Region: c.Region,
-		Holds: n.describeData, Bootstrap: c.Bootstrap, NoNAT: c.NoNAT, NoRelay: c.NoRelay, MDNS: c.MDNS, Portable: c.Portable,
-		Refused: n.Refused.Refuse, Boot: boot, Slots: c.Slots, NoDHTRefresh: c.Testing, Volatile: c.Testing, Calm: c.detectorSlowdown(),
-		GreetGap: faults.GreetRest, Seen: faults.Seen, Clock: n.Clock.Local, Transport: faults.Transport, Watch: faults.watch(), Logger: c.Logger,
-	})
+		Bootstrap: c.Bootstrap, NoNAT: c.NoNAT, NoRelay: c.NoRelay, MDNS: c.MDNS, Portable: c.Portable,
+		Slots: c.Slots, NoDHTRefresh: c.Testing, Volatile: c.Testing, Calm: c.detectorSlowdown(),
+		GreetGap: c.Faults.GreetRest, Seen: c.Faults.Seen, Transport: c.Faults.Transport, Watch: c.Faults.watch(), Logger: c.Logger,
+	}
+}
+
+func (n *Node) openNetwork() (err error) {
+	c, boot := n.Config, cmp.Or(n.Config.Boot, rand.Uint64()|1)
+	n.Clock.Skew = c.Faults.Skew
+	membership := c.mesh()
+	membership.Boot = boot
+	membership.Holds = n.describeData
+	membership.Refused = n.Refused.Refuse
+	membership.Clock = n.Clock.Local
+	n.Mesh, err = mesh.New(membership)
 	if err != nil {
 		return err
 	}
