@@ -4,6 +4,7 @@ package main_test
 
 import (
 	"crypto/rand"
+	"errors"
 	"fmt"
 	"net/http"
 	"os"
@@ -11,6 +12,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/meshnode/meshnode/internal/testkit/needs"
 )
@@ -154,30 +156,93 @@ func TestRestartNamesWhatItCannotKeep(t *testing.T) {
 	}
 }
 
-func TestRestartThatCannotStart(t *testing.T) {
+// TestRestartKeepsRunTime restarts a job's coordinator together with its worker.
+func TestRestartKeepsRunTime(t *testing.T) {
+	a := newMachine(t).start("a", "--allow-exec")
+	a.must("submit", "--name", "script", "--", counting)
+	runTime := func() time.Duration {
+		var status struct {
+			RunTime time.Duration `json:"run_time_ns"`
+		}
+		a.json(&status, "job", "status", "script")
+		return status.RunTime
+	}
+	const before = 5 * time.Second
+	eventually(t, "the script has run for a while", func() bool { return runTime() > before })
+
+	a.must("restart")
+
+	var after time.Duration
+	eventually(t, "the coordinator knows the run", func() bool {
+		after = runTime()
+		return after > 0
+	})
+	if after < before {
+		t.Errorf("the script has run for %v, want more than %v", after, before)
+	}
+}
+
+// TestRestartWithoutOutput gives a node outputs to which every write fails.
+func TestRestartWithoutOutput(t *testing.T) {
+	for name, open := range map[string]func() (*os.File, error){
+		"unwritable": func() (*os.File, error) { return os.Open(os.DevNull) },
+		"broken pipe": func() (*os.File, error) {
+			r, w, err := os.Pipe()
+			return w, errors.Join(err, r.Close())
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			a := newMachine(t).start("a")
+			a.interrupt()
+			out, err := open()
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer out.Close()
+			a.cmd = exec.Command(a.bin, "--dir", a.home, "start", "--allow-exec")
+			a.cmd.Stdout, a.cmd.Stderr = out, out
+			if err := a.cmd.Start(); err != nil {
+				t.Fatal(err)
+			}
+			a.exited = make(chan struct{})
+			go func() {
+				_ = a.cmd.Wait() // ProcessState has the status
+				close(a.exited)
+			}()
+
+			a.answers().startCounting()
+			a.must("restart")
+			a.finishCounting()
+		})
+	}
+}
+
+// TestRestartFromLatestRelease upgrades a node under its script. That release repeats all of its flags.
+func TestRestartFromLatestRelease(t *testing.T) {
+	needs.Time(t, "it builds an earlier release")
 	m := newMachine(t)
-	a := m.start("a", "--allow-exec")
-	config := filepath.Join(a.home, "config.yaml")
-	// The second mistake comes too late for the check.
-	script := fmt.Sprintf(`: >ready; until [ -e %s/restarting ]; do sleep 0.001; done; echo 'slots: [' >%s; sleep 1000`, a.home, config)
-	a.must("submit", "--name", "script", "--", script)
-	a.awaitReady("script")
-
-	if err := os.WriteFile(config, []byte("slots: [\n"), 0o600); err != nil {
+	current := m.bin
+	m.bin = earlierBinary(t, latest)
+	a := m.start("a", "--allow-exec", "--gateway", freeAddress(t))
+	a.startCounting()
+	if err := os.Remove(a.bin); err != nil {
 		t.Fatal(err)
 	}
-	if _, errout, status := a.run("restart"); status == 0 || !strings.Contains(errout, "the node goes on as it is") {
-		t.Errorf("with a broken configuration, restart exits with %d: %s", status, errout)
-	}
-	if err := os.Remove(config); err != nil {
-		t.Fatal(err)
-	}
-	a.awaitReady("script")
+	copyFile(t, current, a.bin)
 
-	if _, errout, status := a.run("restart"); status != 1 || !strings.Contains(errout, "exited instead of restarting") {
-		t.Errorf("restart exits with %d: %s", status, errout)
+	edited := strings.Replace(a.settings(), "slots: 2", "slots: 3", 1)
+	a.writeSettings(edited + "log-file: " + m.dir + "/missing/log\n")
+	a.wantRefusal("opening the log")
+	a.writeSettings(edited)
+	a.must("restart")
+	if slots, _, _ := a.offers(); slots != 3 || a.settings() != edited {
+		t.Errorf("the node has %d slots, and its settings are:\n%s", slots, a.settings())
 	}
-	eventually(t, "the script has ended", func() bool { return a.processes() == 0 })
+
+	earlier := *a
+	earlier.bin = m.bin
+	earlier.wantRefusal("earlier release")
+	a.finishCounting()
 }
 
 func TestRestartOnAFullStore(t *testing.T) {

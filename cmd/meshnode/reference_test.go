@@ -222,6 +222,16 @@ func configurationReference(t *testing.T, root *cobra.Command) string {
 	return before + begin + "\n" + table + "\n" + end + after
 }
 
+// SettingNames returns the keys of config.yaml, for the tests outside of this package.
+func SettingNames() (names []string) {
+	newStart(&app{}).LocalNonPersistentFlags().VisitAll(func(f *pflag.Flag) {
+		if config.IsSetting(f) {
+			names = append(names, f.Name)
+		}
+	})
+	return names
+}
+
 // describeFlag returns a flag's usage and default as a table cell.
 func describeFlag(f *pflag.Flag) string { return escapeMarkdown(help.Describe(f)) }
 

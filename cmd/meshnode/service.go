@@ -69,10 +69,14 @@ func (o *installOptions) run(x *invocation) error {
 	if err == nil {
 		err = x.usage(o.check(x))
 	}
-	if err == nil {
-		err = o.readSettings(x)
-	}
 	if err != nil {
+		return err
+	}
+	settings, err := readSettings(x)
+	if err != nil {
+		return err
+	}
+	if err := o.applySettings(x, settings); err != nil {
 		return err
 	}
 	host, dir, err := serviceHost(x.app)

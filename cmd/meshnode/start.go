@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"os"
 	"strconv"
@@ -19,13 +20,10 @@ import (
 	"github.com/meshnode/meshnode/internal/cli/args/input"
 	"github.com/meshnode/meshnode/internal/cli/node/config"
 	"github.com/meshnode/meshnode/internal/cli/node/daemon"
-	"github.com/meshnode/meshnode/internal/cli/node/nodefile"
 	"github.com/meshnode/meshnode/internal/cli/node/provision"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/internal/compat/ipfs/gateway"
 	"github.com/meshnode/meshnode/internal/core/task/handover"
-	"github.com/meshnode/meshnode/internal/feature/doctor/idle"
-	"github.com/meshnode/meshnode/internal/feature/tree/taskmount"
 	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -67,46 +65,63 @@ meshnode --dir /tmp/b start --join TOKEN`,
 		check:      o.check,
 		run:        o.run,
 	})
+	o.addStartFlags(cmd)
+	return cmd
+}
+
+// addStartFlags adds all flags of start, including those that a service lacks.
+func (o *startOptions) addStartFlags(cmd *cobra.Command) {
 	o.addFlags(cmd)
 	cmd.Flags().BoolVar(&o.detach, "detach", false, "run in the background, and return when the node is ready")
 	config.MarkCommandLineOnly(cmd.Flags(), "detach") // a service manager needs the node in the foreground
 	cmd.Flags().BoolVar(&o.checkOnly, daemon.CheckFlag, false, "")
 	config.MarkCommandLineOnly(cmd.Flags(), daemon.CheckFlag)
 	_ = cmd.Flags().MarkHidden(daemon.CheckFlag) // fails only for an unknown flag
-	return cmd
 }
 
-func (o *startOptions) run(x *invocation) (err error) {
+func (o *startOptions) run(x *invocation) error {
 	if o.checkOnly {
-		if err := o.readSettings(x); err != nil {
-			return err
-		}
-		return x.println(strconv.Itoa(handover.Format))
+		return o.checkRestart(x)
 	}
 
-	o.Ready = daemon.ReadyPipe()
-	if o.Inherited, err = daemon.Inherit(); err == nil {
-		err = o.readSettings(x)
+	daemon.CatchBrokenPipes()
+	ready := daemon.ReadyPipe()
+	inherited, err := daemon.Inherit(x.Home)
+	defer inherited.FallBackOnPanic()
+	if previous := inherited.PreviousSettings(); previous != nil {
+		err = o.loadPrevious(x, previous)
+	} else if err == nil {
+		err = o.load(x, inherited != nil)
 	}
-	if err == nil {
-		err = o.readToken(x)
-	}
-	var given config.Arguments
-	if err == nil {
-		given, err = givenFlags(x.cmd)
-	}
+
 	ctx, end := untilHangup(x.ctx)
 	defer end()
 	if err == nil && o.detach {
-		return o.startDetached(ctx, x.Home, given, os.Stdout) // the node records its own exit
+		return o.startDetached(ctx, x.Home, o.Given, os.Stdout) // the node records its own exit
 	}
 	if err == nil {
-		o.Args = append([]string{"start"}, given.Without("join", "join-file").Strings()...)
+		o.Ready = ready
+		o.Inherited = inherited
 		o.Unadmitted = provision.Reporter(x.out)
 		err = daemon.Run(ctx, x.Home, &o.Options, x.out)
 	}
+	if err != nil && ctx.Err() == nil {
+		err = inherited.FallBack(err)
+	}
 	daemon.RecordExit(x.Home, err)
 	return err
+}
+
+// checkRestart makes the checks of a start, for the running node that is about to execute this program.
+func (o *startOptions) checkRestart(x *invocation) error {
+	x.stderr = io.Discard // the node takes the first line for the error
+	if err := o.load(x, true); err != nil {
+		return err
+	}
+	if err := daemon.Check(x.ctx, x.Home, &o.Options); err != nil {
+		return err
+	}
+	return x.println(strconv.Itoa(handover.Format))
 }
 
 // addFlags adds the flags of start to cmd. A flag that takes a path must be marked as such, so that a
@@ -214,29 +229,6 @@ func checkBootstrap(addr string) error {
 
 // maxNodeName is the maximum length of a node's name, in bytes.
 const maxNodeName = 64
-
-// readSettings fills in the flags that were not given from the node's configuration file.
-func (o *startOptions) readSettings(x *invocation) error {
-	dir, err := x.Path()
-	if err != nil {
-		return err
-	}
-	o.Settings, err = config.LoadSettings(dir, x.cmd.LocalNonPersistentFlags(), func() error {
-		return cmp.Or(checkLocations(x.cmd, nil), o.check(x))
-	})
-	if wrong := new(nodefile.Error); errors.As(err, &wrong) {
-		// A usage error keeps a service manager from restarting the node in a loop.
-		return cause.WithHint(x.usage(err), "fix that line, or remove it to use the default; the keys are the flags in: meshnode start --help")
-	} else if err != nil {
-		return err
-	}
-	if !x.changed("portable") && os.Getenv(config.NoBatteryVariable) == "" {
-		o.HasBattery = idle.HasBattery(x.ctx)
-		o.Config.Portable = o.HasBattery
-	}
-	o.Config.Mounts = taskmount.New
-	return x.usage(o.sandbox.apply(&o.Config))
-}
 
 // readToken reads the token from standard input or a file, if the flags ask for that.
 func (o *startOptions) readToken(x *invocation) error {

@@ -60,6 +60,9 @@ func Boot(l Link) uint64 {
 	return l.service.inherited.Boot
 }
 
+// NewBoot returns a boot ID for the node's next program.
+func NewBoot() uint64 { return rand.Uint64() | 1 }
+
 // Attach gives the Service of a link its node, which must not have started. It does nothing for the zero Link.
 func Attach(l Link, n *core.Node, host *commands.Host) {
 	s := l.service
@@ -67,8 +70,12 @@ func Attach(l Link, n *core.Node, host *commands.Host) {
 		return
 	}
 	s.node, s.host = n, host
-	if s.inherited != nil {
-		s.worker().StartHeld()
+	if s.inherited == nil {
+		return
+	}
+	s.worker().StartHeld()
+	if s.inherited.Until != 0 { // after a fallback, the saved announcement names the boot ID of the program that failed
+		n.Mesh.Marks().SetRestart(mark.Restart{Boot: s.inherited.Boot, Until: s.inherited.Until})
 	}
 }
 
@@ -131,11 +138,11 @@ func (s *Service) await(ctx context.Context, limit time.Duration, holds func(sur
 // cannot detach in time ends with the node, and the next process reports that.
 func (s *Service) Detach() *handover.State {
 	ctx := s.node.Group.Context()
-	state := &handover.State{Format: handover.Format, Boot: rand.Uint64() | 1}
+	state := &handover.State{Format: handover.Format, Boot: NewBoot()}
 	found, _ := s.survey(ctx) // it is empty if the node is stopping
 	if len(found.kept) > 0 {
-		until := s.node.Clock.Now().Add(handover.ClaimGrace)
-		s.announce(ctx, mark.Restart{Boot: state.Boot, Until: until.Unix()})
+		state.Until = s.node.Clock.Now().Add(handover.ClaimGrace).Unix()
+		s.announce(ctx, mark.Restart{Boot: state.Boot, Until: state.Until})
 	}
 	for _, run := range found.kept {
 		run.Handover.Ask()

@@ -33,49 +33,65 @@ func SavedFlags() []string {
 type Settings struct {
 	file    *nodefile.File
 	changed []nodefile.Setting
+	applied Arguments
 }
 
-// LoadSettings reads the configuration file in dir and sets the flags that were not given on the
-// command line. It calls check after each one. A mistake in the file is a *nodefile.Error.
-func LoadSettings(dir string, flags *pflag.FlagSet, check func() error) (*Settings, error) {
+// ReadSettings reads the configuration file in dir. A mistake in the file is a *nodefile.Error.
+func ReadSettings(dir string, flags *pflag.FlagSet) (*Settings, error) {
 	var known []string
-	s := &Settings{}
 	flags.VisitAll(func(f *pflag.Flag) {
-		if !IsSetting(f) {
-			return
-		}
-		known = append(known, f.Name)
-		if f.Changed && slices.Contains(SavedFlags(), f.Name) {
-			s.changed = append(s.changed, settingOf(f))
+		if IsSetting(f) {
+			known = append(known, f.Name)
 		}
 	})
-	var err error
-	if s.file, err = nodefile.Read(filepath.Join(dir, settingsFile), known); err != nil {
+	file, err := nodefile.Read(filepath.Join(dir, settingsFile), known)
+	if err != nil {
 		return nil, err
 	}
-	return s, apply(s.file, flags, check)
+	return &Settings{file: file}, nil
 }
+
+// Unsaved returns args without the saved flags for which the file has a line. A restart takes those from the file.
+func (s *Settings) Unsaved(args Arguments) Arguments {
+	for _, setting := range s.file.Settings {
+		if slices.Contains(SavedFlags(), setting.Name) {
+			args = args.Without(setting.Name)
+		}
+	}
+	return args
+}
+
+// Applied returns the flags that Apply has set.
+func (s *Settings) Applied() Arguments { return s.applied }
 
 // listValue is the value of a flag that may be repeated.
 type listValue interface{ GetSlice() []string }
 
-// apply sets and validates the flags one at a time, so that an error can name its line.
-func apply(file *nodefile.File, flags *pflag.FlagSet, check func() error) error {
-	for _, s := range file.Settings {
-		f := flags.Lookup(s.Name)
+// Apply sets the flags that were not given on the command line. It calls check after each one, so that an error can
+// name its line. A mistake in the file is a *nodefile.Error.
+func (s *Settings) Apply(flags *pflag.FlagSet, check func() error) error {
+	flags.VisitAll(func(f *pflag.Flag) {
+		if f.Changed && slices.Contains(SavedFlags(), f.Name) {
+			s.changed = append(s.changed, settingOf(f))
+		}
+	})
+
+	for _, setting := range s.file.Settings {
+		f := flags.Lookup(setting.Name)
 		if f.Changed {
 			continue // the command line wins
 		}
-		if _, list := f.Value.(listValue); s.List && !list {
-			return file.SettingError(s, fmt.Errorf("%s takes one value, not a list", s.Name))
+		if _, list := f.Value.(listValue); setting.List && !list {
+			return s.file.SettingError(setting, fmt.Errorf("%s takes one value, not a list", setting.Name))
 		}
-		for _, value := range s.Values {
-			if err := flags.Set(s.Name, value); err != nil {
-				return file.SettingError(s, flagvalue.Simplify(err))
+		for _, value := range setting.Values {
+			if err := flags.Set(setting.Name, value); err != nil {
+				return s.file.SettingError(setting, flagvalue.Simplify(err))
 			}
+			s.applied = append(s.applied, Argument{Name: setting.Name, Value: value})
 		}
 		if err := check(); err != nil {
-			return file.SettingError(s, err)
+			return s.file.SettingError(setting, err)
 		}
 	}
 	return nil
@@ -89,14 +105,16 @@ func settingOf(f *pflag.Flag) nodefile.Setting {
 	return nodefile.Setting{Name: f.Name, Values: []string{f.Value.String()}}
 }
 
-// Save saves the flags of this start. A failure is only a warning, because the node is already
-// up.
-func (s *Settings) Save(stderr io.Writer) {
-	if err := s.file.Remember(s.changed); err != nil {
+// Save saves the flags of this start, and reports whether it could. A failure is only a warning, because the node is
+// already up.
+func (s *Settings) Save(stderr io.Writer) bool {
+	err := s.file.Remember(s.changed)
+	if err != nil {
 		var flags []string
 		for _, f := range s.changed {
 			flags = append(flags, "--"+f.Name)
 		}
 		fmt.Fprintf(stderr, "meshnode: could not save %s, so they apply to this start only: %v\n", strings.Join(flags, ", "), err)
 	}
+	return err == nil
 }

@@ -4,6 +4,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
 
 	"github.com/spf13/pflag"
@@ -23,9 +24,19 @@ func TestSettings(t *testing.T) {
 	if err := flags.Parse([]string{"--name", "new", "--allow-exec"}); err != nil {
 		t.Fatal(err)
 	}
-	s, err := LoadSettings(dir, flags, func() error { return nil })
+	s, err := ReadSettings(dir, flags)
+	if err == nil {
+		err = s.Apply(flags, func() error { return nil })
+	}
 	if err != nil || *name != "new" || *slots != 2 {
 		t.Fatalf("got name %q, %d slots, %v; want new and 2", *name, *slots, err)
+	}
+	if got := s.Applied().Strings(); !slices.Equal(got, []string{"--slots=2"}) {
+		t.Errorf("the file has set %q", got)
+	}
+	given := Arguments{{Name: "name"}, {Name: "no-access"}, {Name: "allow-exec"}}
+	if got := s.Unsaved(given); !slices.Equal(got, given[1:]) {
+		t.Errorf("a restart keeps the flags %v, want those that the file lacks", got)
 	}
 	s.Save(io.Discard)
 	if got, err := os.ReadFile(path); err != nil || string(got) != "name: new\nslots: 2\n" {

@@ -12,19 +12,16 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
-	"net"
 	"os"
 	"os/signal"
 	"path/filepath"
 	"runtime/debug"
 	"slices"
-	"strings"
 	"syscall"
 	"time"
 	"unicode/utf8"
 
 	"github.com/meshnode/meshnode/api"
-	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/base/cgroup"
 	"github.com/meshnode/meshnode/internal/base/lifetime"
 	"github.com/meshnode/meshnode/internal/base/machine"
@@ -32,8 +29,8 @@ import (
 	"github.com/meshnode/meshnode/internal/base/termtext"
 	"github.com/meshnode/meshnode/internal/cli/node/config"
 	"github.com/meshnode/meshnode/internal/core/task/gpu"
-	"github.com/meshnode/meshnode/internal/core/task/handover"
 	"github.com/meshnode/meshnode/internal/feature/doctor/checkup"
+	"github.com/meshnode/meshnode/internal/server/localapi"
 	"github.com/meshnode/meshnode/internal/server/nodeapi"
 	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/protocol"
@@ -52,8 +49,11 @@ type Options struct {
 	Settings    *config.Settings // saved once the node is up; may be nil
 	LogFile     string           // replaces standard output and error once the node is up; "" for none
 	Ready       *os.File         // from ReadyPipe; written and closed once the node is up
-	Args        []string         // start the node again, in a restart
-	Inherited   *handover.State  // from Inherit
+	Inherited   *Inheritance     // from Inherit
+	// Given are the flags of the command line, which a restart repeats. Run removes those that it has saved.
+	Given config.Arguments
+	// Effective are the flags that result in these options without config.yaml, for a restart that falls back.
+	Effective []string
 	// Unadmitted replaces the warning that a joining node has reached no member. It receives the
 	// addresses at which a member can dial the node instead, and may be nil.
 	Unadmitted func(addrs []string)
@@ -71,17 +71,18 @@ func (o *Options) findGPUs(ctx context.Context) *gpu.Claims {
 	return claims
 }
 
-// Run runs a node until ctx is done, which is not an error. After a restart it does not return.
+// CatchBrokenPipes lets a node outlive the reader of its output, as in "start --detach | head -1". While SIGPIPE is
+// caught, a write fails instead. Ignoring the signal would also ignore it in the node's tasks.
+func CatchBrokenPipes() { signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE) }
+
+// Run runs a node until ctx is done, which is not an error. After a restart it does not return. A failure to print
+// never ends the node.
 func Run(ctx context.Context, home config.Home, o *Options, out io.Writer) error {
-	// A node outlives the reader of its output, as in "start --detach | head -1". While SIGPIPE is
-	// caught, a write fails instead. Ignoring the signal would also ignore it in the node's tasks.
-	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
-	dir, err := home.Path()
-	if err != nil {
+	CatchBrokenPipes()
+	if err := o.resolve(home); err != nil {
 		return err
 	}
-	o.Config.Dir = dir
-	o.Config.Join = strings.TrimSpace(o.Config.Join)
+	dir := o.Config.Dir
 	o.Config.Memory = divideMemory(o.Memory)
 	if o.Memory > 0 && o.Memory < 1<<20 {
 		fmt.Fprintf(os.Stderr, "meshnode: task-memory is %s, which is too little for most tasks; add a unit, as in 8GiB\n", quantity.Count(int(o.Memory), "byte"))
@@ -96,18 +97,14 @@ func Run(ctx context.Context, home config.Home, o *Options, out io.Writer) error
 	if !named {
 		o.Config.Name = savedName(dir, o.Config.Logger)
 	}
-	if o.Config.Join != "" { // reject a bad token before creating any state
-		if _, err := protocol.ParseToken(o.Config.Join); err != nil {
-			return startHint(home, o, fmt.Errorf("joining: %w", err))
-		}
+	if err := awaitVacancy(dir); err != nil {
+		return startHint(home, o, err)
 	}
-	gate, err := o.openGateway()
+	prepared, err := o.prepare(ownPorts{})
 	if err != nil {
-		return err
+		return startHint(home, o, err)
 	}
-	if gate != nil {
-		defer gate.Close() // serving may have closed it already
-	}
+	defer prepared.close()
 	restarts := newRestarter(o)
 	o.Config.Restart = restarts.Link()
 	n, err := openNode(o.Config)
@@ -128,35 +125,22 @@ func Run(ctx context.Context, home config.Home, o *Options, out io.Writer) error
 	if err != nil {
 		return startHint(home, o, errors.Join(err, n.Close()))
 	}
-	var log *logFile
-	if o.LogFile != "" {
-		if log, err = openLog(o.LogFile); err != nil {
-			return cause.WithHint(errors.Join(err, n.Close()), "choose a writable file with --log-file")
-		}
-	}
 	chores, stopChores := context.WithCancel(ctx)
 	defer stopChores()
 	go trimWhenIdle(chores)
 	ended := make(chan error, 1)
 	go func() {
-		next, err := serve(ctx, restarts, gate, process, func() error {
-			if o.Settings != nil {
-				o.Settings.Save(os.Stderr)
-			}
-			if err := checkup.ClearLastError(dir); err != nil {
-				o.Config.Logger.Warn("failed to clear the previous exit error; doctor will still report it", "err", err)
-			}
-			if err := printBanner(out, home, n, o, process.forwards()); err != nil && !errors.Is(err, syscall.EPIPE) {
-				return err
-			}
-			return o.leaveTerminal(chores, log)
+		defer o.Inherited.FallBackOnPanic()
+		next, err := serve(ctx, restarts, prepared, process, func() {
+			printBanner(out, home, n, o, process.forwards())
+			o.leaveTerminal(chores, prepared.log)
 		})
 		err = errors.Join(err, n.Close())
 		if next != nil && ctx.Err() == nil {
 			if err != nil {
 				o.Config.Logger.Warn("the node did not close cleanly before its restart", "err", err)
 			}
-			err = next.execute()
+			err = next.executeOrReturn(dir)
 		}
 		ended <- err
 	}()
@@ -176,12 +160,23 @@ func Run(ctx context.Context, home config.Home, o *Options, out io.Writer) error
 	return nil
 }
 
+// noteStarted records that the node has started. A restart no longer falls back.
+func (o *Options) noteStarted() {
+	o.Inherited.settle()
+	if o.Settings != nil && o.Settings.Save(os.Stderr) {
+		o.Given = o.Given.Without(config.SavedFlags()...)
+	}
+	if err := checkup.ClearLastError(o.Config.Dir); err != nil {
+		o.Config.Logger.Warn("failed to clear the previous exit error; doctor will still report it", "err", err)
+	}
+}
+
 // leaveTerminal switches to the log, if there is one, and lets a waiting Detach return. The log is
 // rotated until ctx is done.
-func (o *Options) leaveTerminal(ctx context.Context, log *logFile) error {
+func (o *Options) leaveTerminal(ctx context.Context, log *logFile) {
 	if log != nil {
 		if err := log.redirect(); err != nil {
-			return err
+			o.Config.Logger.Warn("the node's output does not reach its log", "err", err)
 		}
 		fmt.Fprintf(os.Stderr, "%s: %s is up as process %d, version %s\n",
 			time.Now().Format(time.RFC3339), termtext.Printable(o.Config.Name), os.Getpid(), api.Version)
@@ -189,9 +184,8 @@ func (o *Options) leaveTerminal(ctx context.Context, log *logFile) error {
 	}
 	if o.Ready != nil {
 		_, _ = o.Ready.Write([]byte{1}) // the node outlives a command that was killed
-		return o.Ready.Close()
+		_ = o.Ready.Close()
 	}
-	return nil
 }
 
 // divideMemory tunes the garbage collector for Options.Memory, and returns the memory for tasks.
@@ -253,13 +247,17 @@ func savedName(dir string, log *slog.Logger) string {
 // serve runs the node and, once it is ready, its local API and gateway. It returns when ctx is done,
 // one of them fails, or the node is to restart. It records the wait for admission and the outcome of the handover
 // in process.
-func serve(ctx context.Context, restarts *restarter, gate net.Listener, process *processLock, ready func() error) (next *successor, _ error) {
+func serve(ctx context.Context, restarts *restarter, prepared *preparation, process *processLock, announce func()) (next *successor, _ error) {
 	n, o := restarts.node, restarts.options
 	cfg := &o.Config
 	life, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
 	ran := make(chan error, 1)
-	go func() { ran <- n.Run(life) }()
+	prepared.releasePorts()
+	go func() {
+		defer o.Inherited.FallBackOnPanic()
+		ran <- n.Run(life)
+	}()
 	stopReporting := o.reportJoining(life, n, process)
 	defer stopReporting()
 	select {
@@ -276,31 +274,36 @@ func serve(ctx context.Context, restarts *restarter, gate net.Listener, process 
 		cancel()
 		return nil, errors.Join(err, <-ran)
 	}
+	client, err := localapi.Dial(cfg.Dir) // for the forwards
+	if err != nil {
+		cancel()
+		return nil, errors.Join(err, server.Close(), <-ran)
+	}
+	defer client.Close()
+
+	o.noteStarted() // no step after this one may fail the start
 	stopAdopting := lifetime.Start(life, func(ctx context.Context) { restarts.adopt(ctx, process) })
 	defer stopAdopting()
 	served := make(chan error, 1)
-	go func() { served <- serveWithGateway(life, server, gate, n, cfg.Logger) }()
+	go func() { served <- serveWithGateway(life, server, prepared.gateway, n, cfg.Logger) }()
 	logging := make(chan struct{})
-	stopForwards, err := o.keepForwards(ctx, process, logging)
-	if err == nil {
-		defer stopForwards()
-		err = ready()
-		close(logging)
-	}
-	if err == nil {
-		select {
-		case err = <-ran:
-			ran <- nil
-		case err = <-served:
-			served <- nil
-		case next = <-restarts.next:
-			err = server.Close()
-		case <-ctx.Done():
-			err = server.Close() // aborts any drain in progress
-			report := io.MultiWriter(process, os.Stderr)
-			fmt.Fprint(report, stoppedText(restarts.Tasks(life)))
-			HandOver(n, o.StopTimeout, report)
-		}
+	stopForwards := o.keepForwards(ctx, client, process, logging)
+	defer stopForwards()
+	announce()
+	close(logging)
+
+	select {
+	case err = <-ran:
+		ran <- nil
+	case err = <-served:
+		served <- nil
+	case next = <-restarts.next:
+		err = server.Close()
+	case <-ctx.Done():
+		err = server.Close() // aborts any drain in progress
+		report := io.MultiWriter(process, os.Stderr)
+		fmt.Fprint(report, stoppedText(restarts.Tasks(life)))
+		HandOver(n, o.StopTimeout, report)
 	}
 	cancel()
 	return next, errors.Join(err, <-served, <-ran, server.Close())

@@ -39,43 +39,34 @@ func ForwardFacts(forwards []Forward) (rows render.Facts) {
 	return rows
 }
 
-// availableForwards parses o.Forwards. It fails if one of the local ports is not available.
-func (o *Options) availableForwards() (forwards []enter.Standing, err error) {
-	for _, text := range o.Forwards {
+// probeForwards fails if the local port of a forward is not available. A forward opens it only while its job runs.
+func (p *preparation) probeForwards() error {
+	for _, text := range p.options.Forwards {
 		f, err := enter.ParseStanding(text)
 		if err != nil {
-			return nil, err
+			return err
 		}
 		ln, err := net.Listen("tcp", f.Ports.Local)
-		if err != nil {
-			return nil, cause.WithHint(fmt.Errorf("--forward %s: %w", text, err),
+		if p.own.explains(err, f.Ports.Local) {
+			continue
+		} else if err != nil {
+			return cause.WithHint(fmt.Errorf("--forward %s: %w", text, err),
 				"choose another local port in --forward, or under forward in config.yaml")
 		}
 		_ = ln.Close() // it has only shown that the port is available
-		forwards = append(forwards, f)
 	}
-	return forwards, nil
+	return nil
 }
 
 // keepForwards keeps o.Forwards open until stop is called, and records their states in process. It is a client
 // of the node, like meshnode forward. It returns when each has been tried once. Their notes wait until logging
 // is closed, so that they reach the node's log.
-func (o *Options) keepForwards(ctx context.Context, process *processLock, logging <-chan struct{}) (stop func(), err error) {
-	if len(o.Forwards) == 0 {
-		return func() {}, nil
-	}
-	forwards, err := o.availableForwards()
-	if err != nil {
-		return nil, err
-	}
-	c, err := localapi.Dial(o.Config.Dir)
-	if err != nil {
-		return nil, err
-	}
+func (o *Options) keepForwards(ctx context.Context, c *localapi.Client, process *processLock, logging <-chan struct{}) (stop func()) {
 	var keepers []func(context.Context)
-	tried := make(chan struct{}, len(forwards))
-	for i, f := range forwards {
-		process.update(func(p *Process) { p.Forwards = append(p.Forwards, Forward{o.Forwards[i], "looking for the job"}) })
+	tried := make(chan struct{}, len(o.Forwards))
+	for i, text := range o.Forwards {
+		f, _ := enter.ParseStanding(text) // probeForwards has parsed it
+		process.update(func(p *Process) { p.Forwards = append(p.Forwards, Forward{text, "looking for the job"}) })
 		markTried := sync.OnceFunc(func() { tried <- struct{}{} })
 		report := func(state string) {
 			process.update(func(p *Process) { p.Forwards[i].State = state })
@@ -92,11 +83,8 @@ func (o *Options) keepForwards(ctx context.Context, process *processLock, loggin
 	stopKeepers := lifetime.Start(ctx, keepers...)
 	waiting, cancel := context.WithTimeout(ctx, forwardWait)
 	defer cancel()
-	for range forwards {
+	for range o.Forwards {
 		lifetime.Await(waiting, tried)
 	}
-	return func() {
-		stopKeepers()
-		_ = c.Close() // it only closes idle connections
-	}, nil
+	return stopKeepers
 }

@@ -15,18 +15,21 @@ import (
 	"github.com/meshnode/meshnode/node"
 )
 
-// openGateway binds the gateway's port before the node is created, and records the address in the
-// node's configuration. It returns nil if there is no gateway.
-func (o *Options) openGateway() (net.Listener, error) {
+// openGateway binds the gateway's port, if there is one, and records the address in the node's configuration.
+func (p *preparation) openGateway() error {
+	o := p.options
 	if o.Gateway == "" {
-		return nil, nil
+		return nil
 	}
 	ln, err := gateway.Listen(o.Gateway)
-	if err != nil {
-		return nil, advice.Listen(err, "--gateway", "or any free one with --gateway 127.0.0.1:0")
+	if p.own.explains(err, o.Gateway) {
+		return nil
+	} else if err != nil {
+		return advice.Listen(err, "--gateway", "or any free one with --gateway 127.0.0.1:0")
 	}
+	p.gateway = ln
 	o.Config.Gateway = ln.Addr().String()
-	return ln, nil
+	return nil
 }
 
 // serveWithGateway serves the local API and the gateway until ctx is done or one of them fails. The

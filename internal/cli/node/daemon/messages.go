@@ -57,7 +57,7 @@ func Identity(st node.Status) render.Facts {
 }
 
 // printBanner prints the node's addresses and how to invite other nodes.
-func printBanner(w io.Writer, home config.Home, n *node.Node, o *Options, forwards []Forward) error {
+func printBanner(w io.Writer, home config.Home, n *node.Node, o *Options, forwards []Forward) {
 	st := n.Status()
 	may, execFlag := execMode(&o.Config)
 	rows := Identity(st)
@@ -84,8 +84,7 @@ func printBanner(w io.Writer, home config.Home, n *node.Node, o *Options, forwar
 	if slices.Contains(st.Roles, protocol.RoleAdmin) { // other nodes cannot invite
 		b.WriteString(inviteText(home.Command(), execFlag))
 	}
-	_, err := io.WriteString(w, b.String())
-	return err
+	_, _ = io.WriteString(w, b.String()) // the terminal may have gone
 }
 
 // portableText says why a node is portable, or returns "".

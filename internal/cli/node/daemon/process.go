@@ -39,6 +39,8 @@ type Process struct {
 	Started time.Time `json:"started,omitzero"`
 	// Restart is set once the program has adopted the scripts of an earlier one.
 	Restart *api.Restart `json:"restart,omitempty"`
+	// RestartFailure is set with Restart if the restart has fallen back, and says why.
+	RestartFailure string `json:"restart_failure,omitempty"`
 	// Joining is set while the node waits for a member to admit it.
 	Joining *Joining `json:"joining,omitempty"`
 	// Forwards are those that the node keeps open.

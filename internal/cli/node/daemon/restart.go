@@ -4,19 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
 	"sync/atomic"
-	"syscall"
 	"time"
-
-	"golang.org/x/sys/unix"
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/cause"
@@ -25,60 +20,36 @@ import (
 	"github.com/meshnode/meshnode/internal/server/localapi"
 	"github.com/meshnode/meshnode/internal/server/localapi/route"
 	"github.com/meshnode/meshnode/node"
-	"github.com/meshnode/meshnode/protocol"
 )
 
 // A node restarts by executing a program in its own process. Its children, its service manager and its terminal thus
-// notice nothing.
+// notice nothing. A restart has these steps:
+//
+//  1. The new program runs [Check] in a child process. If that fails, nothing has changed.
+//  2. The node detaches its scripts, closes, and executes the new program.
+//  3. That program starts. It opens the store, which may migrate it, only after it has taken all else that it needs.
+//     If it fails, it executes the previous program again; see [Inheritance].
+//  4. The program that has started adopts the scripts. Nothing that can fail a start may follow this.
 
 const (
-	// CheckFlag makes start check its settings, print the newest handover.Format that it reads, and exit.
+	// CheckFlag makes start call Check, print the newest handover.Format that it reads, and exit.
 	CheckFlag    = "check-restart"
 	checkTimeout = 30 * time.Second
-	// stateVariable holds the descriptor of the file with the handover.State.
-	stateVariable = "MESHNODE_HANDOVER"
 )
-
-// Inherit returns the value for Options.Inherited. It must be called once, before the process starts any other.
-func Inherit() (*handover.State, error) {
-	text := os.Getenv(stateVariable)
-	if text == "" {
-		return nil, nil
-	}
-	_ = os.Unsetenv(stateVariable) // cannot fail for a valid name
-	fd, err := strconv.Atoi(text)
-	if err != nil {
-		return nil, fmt.Errorf("%s must not be set", stateVariable)
-	}
-
-	f := os.NewFile(uintptr(fd), "handover")
-	defer f.Close()
-	encoded, err := io.ReadAll(f)
-	var state *handover.State
-	if err == nil {
-		state, err = handover.Decode(encoded)
-	}
-	if err != nil {
-		return nil, fmt.Errorf("reading what the node's earlier process has handed over: %w", err)
-	}
-	for _, fd := range state.Descriptors() {
-		syscall.CloseOnExec(fd)
-	}
-	return state, nil
-}
 
 // restarter answers route.Restart.
 type restarter struct {
 	*restart.Service
 	options *Options
 	node    *node.Node
+	program *ownProgram
 
 	isBusy atomic.Bool     // a restart or an adoption is under way
 	next   chan *successor // receives the restart that has begun
 }
 
 func newRestarter(o *Options) *restarter {
-	r := &restarter{Service: restart.New(o.Inherited), options: o, next: make(chan *successor, 1)}
+	r := &restarter{Service: restart.New(o.Inherited.handedOver()), options: o, program: openOwnProgram(), next: make(chan *successor, 1)}
 	r.isBusy.Store(true)
 	return r
 }
@@ -89,7 +60,10 @@ func (r *restarter) register(mux *http.ServeMux) { route.Restart.Handle(mux, r.r
 func (r *restarter) adopt(ctx context.Context, process *processLock) {
 	outcome := r.Adopt(ctx)
 	r.isBusy.Store(false)
-	process.update(func(p *Process) { p.Restart = outcome })
+	process.update(func(p *Process) {
+		p.Restart = outcome
+		p.RestartFailure = r.options.Inherited.failure()
+	})
 }
 
 func (r *restarter) restart(ctx context.Context, o api.RestartOptions) (plan api.Restart, err error) {
@@ -100,7 +74,12 @@ func (r *restarter) restart(ctx context.Context, o api.RestartOptions) (plan api
 	if r.node.Draining() {
 		return plan, cause.Reword(api.ErrInput, "the node is draining, and a restart would return it to service")
 	}
-	if err := checkProgram(ctx, o.Program, r.options.Args); err != nil {
+	args := append([]string{"start"}, r.options.Given.Without("join", "join-file").Strings()...)
+	if err := checkProgram(ctx, o.Program, args); err != nil {
+		return plan, err
+	}
+	previous, err := r.program.withSettings(r.settings())
+	if err != nil {
 		return plan, err
 	}
 	file, err := newStateFile(r.options.Config.Dir)
@@ -112,12 +91,20 @@ func (r *restarter) restart(ctx context.Context, o api.RestartOptions) (plan api
 	if !plan.Began {
 		return plan, errors.Join(err, file.Close())
 	}
-	next := &successor{program: o.Program, args: r.options.Args, state: r.Detach(), file: file}
+	next := &successor{program: o.Program, args: args, state: r.Detach(), file: file}
+	next.state.Previous = previous
 	if err := localapi.BeginRestart(r.options.Config.Dir); err != nil {
 		r.options.Config.Logger.Warn("commands will not wait for the restart", "err", err)
 	}
 	r.next <- next
 	return plan, nil
+}
+
+// settings returns the flags that start the node as it is now. They include its name and its region, because a start
+// that fails may have stored others.
+func (r *restarter) settings() []string {
+	st := r.node.Status()
+	return append(slices.Clip(r.options.Effective), "--name="+st.Name, "--region="+st.Region)
 }
 
 // checkProgram fails unless a program accepts the node's settings, and can adopt its scripts.
@@ -132,7 +119,7 @@ func checkProgram(ctx context.Context, program string, args []string) error {
 	out, err := check.Output()
 	format, _ := strconv.Atoi(strings.TrimSpace(string(out)))
 
-	why := "it cannot adopt the scripts of this release"
+	why := "it is of an earlier release, which cannot take over from this one"
 	switch exit, ran := errors.AsType[*exec.ExitError](err); {
 	case err == nil && format >= handover.Format:
 		return nil
@@ -143,29 +130,4 @@ func checkProgram(ctx context.Context, program string, args []string) error {
 		why = err.Error()
 	}
 	return cause.Reword(api.ErrInput, fmt.Sprintf("the node goes on as it is, because %s would not start: %s", program, why))
-}
-
-// successor is the next program of this process.
-type successor struct {
-	program string
-	args    []string
-	state   *handover.State
-	file    *os.File // for the state
-}
-
-// execute replaces the program of this process, and returns only if it cannot. The node must be closed.
-func (s *successor) execute() error {
-	if _, err := s.file.WriteAt(protocol.Encode(s.state), 0); err != nil {
-		return fmt.Errorf("writing the handover: %w", err)
-	}
-	stateFD := int(s.file.Fd())
-	for _, fd := range append(s.state.Descriptors(), stateFD) {
-		if _, err := unix.FcntlInt(uintptr(fd), unix.F_SETFD, 0); err != nil {
-			return fmt.Errorf("keeping a descriptor open: %w", err)
-		}
-	}
-
-	env := append(os.Environ(), stateVariable+"="+strconv.Itoa(stateFD))
-	err := syscall.Exec(s.program, append([]string{s.program}, s.args...), env)
-	return errors.Join(fmt.Errorf("executing %s: %w", s.program, err), s.file.Close())
 }

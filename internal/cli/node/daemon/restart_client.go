@@ -26,6 +26,8 @@ type Restarted struct {
 	api.Restart
 	// Lost lists the scripts that were to be kept, and were not.
 	Lost []api.LocalWork `json:"lost"`
+	// Failure says why the new program could not start, if the previous one has returned.
+	Failure string `json:"failure,omitempty"`
 
 	Before Process `json:"-"`
 }
@@ -63,13 +65,16 @@ func Restart(ctx context.Context, home config.Home, c *localapi.Client, now bool
 		return r, err
 	}
 
-	adopted, err := awaitAdoption(ctx, dir, p)
+	after, err := awaitAdoption(ctx, dir, p)
 	if ctx.Err() != nil {
 		return r, cause.WithHint(context.Cause(ctx), "the node is still restarting")
 	} else if err != nil {
 		return r, cause.WithHint(err, "its scripts start again from their checkpoints; see what is wrong with: "+home.Command()+" doctor")
 	}
-	r.Version, r.Kept, r.Lost = adopted.Version, adopted.Kept, adopted.Ended
+	r.Version = after.Restart.Version
+	r.Kept = after.Restart.Kept
+	r.Lost = after.Restart.Ended
+	r.Failure = after.RestartFailure
 	return r, nil
 }
 
@@ -81,14 +86,15 @@ func coldRestart(home config.Home, s *Supervisor) string {
 	return fmt.Sprintf("run %s stop, and start the node as before", home.Command())
 }
 
-// awaitAdoption waits until the process that was before has adopted its scripts in a new program.
-func awaitAdoption(ctx context.Context, dir string, before *Process) (*api.Restart, error) {
+// awaitAdoption waits until the process that was before has adopted its scripts in a new program, or again in
+// its previous one.
+func awaitAdoption(ctx context.Context, dir string, before *Process) (*Process, error) {
 	began := time.Now()
 	for localapi.IsAlive(before.PID) {
 		p, _ := Running(dir) // it holds no lock for a moment
 		isSuccessor := p != nil && p.PID == before.PID && !p.Started.Equal(before.Started)
 		if isSuccessor && p.Restart != nil {
-			return p.Restart, nil
+			return p, nil
 		}
 		if time.Since(began) > DefaultStartTimeout {
 			return nil, fmt.Errorf("the node was not ready within %v", DefaultStartTimeout)

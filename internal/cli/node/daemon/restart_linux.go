@@ -14,3 +14,8 @@ func newStateFile(string) (*os.File, error) {
 	}
 	return os.NewFile(uintptr(fd), "handover"), nil
 }
+
+// openExecutable opens this program, even if it has been replaced on disk, or cannot be read.
+func openExecutable() (fd int, err error) {
+	return unix.Open("/proc/self/exe", unix.O_PATH|unix.O_CLOEXEC, 0)
+}

@@ -2,7 +2,10 @@
 
 package daemon
 
-import "os"
+import (
+	"os"
+	"syscall"
+)
 
 // newStateFile returns a file without a name, on the disk of dir.
 func newStateFile(dir string) (*os.File, error) {
@@ -11,4 +14,13 @@ func newStateFile(dir string) (*os.File, error) {
 		return nil, err
 	}
 	return f, os.Remove(f.Name())
+}
+
+// openExecutable opens this program. It must be called before the file is replaced on disk.
+func openExecutable() (fd int, err error) {
+	path, err := os.Executable()
+	if err != nil {
+		return -1, err
+	}
+	return syscall.Open(path, syscall.O_RDONLY|syscall.O_CLOEXEC, 0)
 }

@@ -16,7 +16,9 @@ import (
 // Format is the version of [State], and of all that an adopted child sends: its frames, its events, its reports and
 // its sessions. A later release must go on reading every version that a release has written. New fields need no new
 // version if their zero value means what their absence did.
-const Format = 1
+//
+// Format 2 adds Previous. A node refuses to restart into a program that reads only format 1, which could not fall back.
+const Format = 2
 
 const (
 	// ChildGrace is how long a child keeps its script running before a node must have adopted it.
@@ -26,7 +28,8 @@ const (
 	ClaimGrace = 55 * time.Second
 )
 
-// State is what a process leaves to its successor. It passes through a file, so it must hold no secret.
+// State is what a process leaves to its successor. It passes through a file, so it must hold no key, token
+// or secret of a job.
 type State struct {
 	Format int `cbor:"1,keyasint"`
 	// Boot is the boot ID that the process has announced for its successor.
@@ -34,6 +37,20 @@ type State struct {
 	Scripts []*Script `cbor:"3,keyasint,omitempty"`
 	// Stopped names the scripts that were to be kept, but have ended with the process. They have no child.
 	Stopped []*Script `cbor:"4,keyasint,omitempty"`
+	// Until is the end of the announcement in Unix seconds, or 0 if the process has made none.
+	Until int64 `cbor:"5,keyasint,omitempty"`
+
+	// Previous lets the successor fall back. It is nil in format 1.
+	Previous *Previous `cbor:"6,keyasint,omitempty"`
+	// Failure is set by a successor that has fallen back, and says why. That successor must keep the Format.
+	Failure string `cbor:"7,keyasint,omitempty"`
+}
+
+// Previous is the program that has begun a restart, and its settings. Paths and arguments need not be text.
+type Previous struct {
+	Program  int      `cbor:"1,keyasint"` // a descriptor of the executable, which may have been replaced on disk
+	Path     []byte   `cbor:"2,keyasint"` // where it was
+	Settings [][]byte `cbor:"3,keyasint"` // flags of start that replace both the command line and config.yaml
 }
 
 // Decode returns an encoded State.
@@ -53,6 +70,9 @@ func (s *State) Descriptors() (all []int) {
 	for _, script := range s.Scripts {
 		c := &script.Child
 		all = append(all, c.In, c.Out, c.Socket, c.Lock)
+	}
+	if s.Previous != nil {
+		all = append(all, s.Previous.Program)
 	}
 	return all
 }

@@ -42,3 +42,16 @@ func TestFormat1(t *testing.T) {
 		t.Error("a later format is accepted")
 	}
 }
+
+// format2 has the fields that its format adds. It must never change.
+const format2 = "a5010202030504" + "06a301050242" + "2f700381432d2d78" + "0763776879"
+
+func TestFormat2(t *testing.T) {
+	previous := &Previous{Program: 5, Path: []byte("/p"), Settings: [][]byte{[]byte("--x")}}
+	want := &State{Format: 2, Boot: 3, Until: 4, Previous: previous, Failure: "why"}
+
+	encoded, _ := hex.DecodeString(format2)
+	if got, err := Decode(encoded); err != nil || !reflect.DeepEqual(got, want) {
+		t.Errorf("got %+v, %v; today that state is %x", got, err, protocol.Encode(want))
+	}
+}
