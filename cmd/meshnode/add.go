@@ -4,15 +4,19 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 
+	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/spf13/cobra"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/quantity"
 	"github.com/meshnode/meshnode/internal/cli/args/input"
 	"github.com/meshnode/meshnode/internal/cli/args/pathcheck"
 	"github.com/meshnode/meshnode/internal/cli/ui/progress"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/internal/server/localapi/route"
+	"github.com/meshnode/meshnode/protocol"
 )
 
 func newAdd(a *app) *cobra.Command {
@@ -57,9 +61,9 @@ meshnode run --map 'exec:tr a-z A-Z' --in $(meshnode add docs)`,
 			noteLongerPin(q.Keep, added.Until)
 			if s := added.Segments; s != nil {
 				noteSpread("it", s.Copies, q.Spread, os.Stderr)
-				warnFewCopies(s.Copies, s.CopiesWanted, q.Copies, os.Stderr)
+				warnFewCopies(x, s.Copies, s.CopiesWanted, q.Copies)
 			} else {
-				warnFewCopies(added.Copies, added.CopiesWanted, q.Copies, os.Stderr)
+				warnFewCopies(x, added.Copies, added.CopiesWanted, q.Copies)
 			}
 			warnOnlyPortable(added.OnlyPortable, os.Stderr)
 			if x.json {
@@ -87,18 +91,54 @@ func noteSpread(what string, copies int, asked bool, stderr io.Writer) {
 }
 
 // warnFewCopies warns if content has fewer copies than were asked for. Wanted is the number that the
-// live nodes could hold if they had room.
-func warnFewCopies(made, wanted, asked int, stderr io.Writer) {
-	switch {
-	case made < wanted:
-		fmt.Fprintf(stderr, "meshnode: warning: %s instead of %d: other nodes are full; "+
+// live nodes could hold if they had room. The default number asks for no more than the mesh has nodes,
+// so two servers that both hold the content need no warning.
+func warnFewCopies(x *invocation, made, wanted, asked int) {
+	if made < wanted {
+		fmt.Fprintf(x.stderr, "meshnode: warning: %s instead of %d: other nodes are full; "+
 			"more copies are made when they have room (see: meshnode peer ls --wide)\n",
 			render.Copies(made), wanted)
-	case made == 1 && asked > 1:
-		fmt.Fprintf(stderr, "meshnode: 1 copy instead of %d: too few nodes are online, so this is the only copy; more copies are made when nodes join\n", asked)
-	case made > 1 && made < asked:
-		fmt.Fprintf(stderr, "meshnode: %s instead of %d: too few nodes are online; more copies are made when nodes join\n", render.Copies(made), asked)
+		return
 	}
+	if made == 0 || made >= asked {
+		return
+	}
+
+	reason, until := "no other node stores data", "nodes join"
+	if offline := countStoringNodes(x).offline; offline > 0 {
+		reason = quantity.CountAs(offline, "storing node is", "storing nodes are") + " offline"
+		until = "nodes return or join"
+	} else if made > 1 && !x.changed("copies") {
+		return
+	}
+	if made == 1 {
+		reason += ", so this is the only copy"
+	}
+	fmt.Fprintf(x.stderr, "meshnode: %s instead of %d: %s; more copies are made when %s\n", render.Copies(made), asked, reason, until)
+}
+
+// storingNodes counts the members of the region that take copies.
+type storingNodes struct{ live, offline int }
+
+// countStoringNodes asks the node. If that does not tell the roles, every member counts.
+func countStoringNodes(x *invocation) (count storingNodes) {
+	peers, _ := x.node.Peers(x.ctx) // these only choose a warning, and the write has succeeded
+	members, _ := route.Members.Call(x.ctx, x.node, route.None{})
+	storesNothing := map[peer.ID]bool{}
+	for _, m := range members {
+		storesNothing[m.ID] = !slices.Contains(m.Roles, protocol.RoleStore)
+	}
+
+	for _, p := range peers {
+		switch {
+		case storesNothing[p.ID] || p.Draining:
+		case p.State == api.Alive:
+			count.live++
+		default:
+			count.offline++
+		}
+	}
+	return count
 }
 
 // warnOnlyPortable warns if content that was just written would leave with the laptops.

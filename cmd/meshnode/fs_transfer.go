@@ -93,10 +93,9 @@ if too few nodes have room. A file that does not fit on one node is spread over 
 				noteSpread(quantity.Count(all.Spread, "file"), all.SegmentCopies, o.Spread, os.Stderr)
 			}
 			if all.CopiesWanted > 0 {
-				warnFewCopies(all.Copies, all.CopiesWanted, o.Copies, os.Stderr)
+				warnFewCopies(x, all.Copies, all.CopiesWanted, o.Copies)
 			} else if all.SegmentCopies > 0 && all.SegmentCopies < o.Copies {
-				fmt.Fprintf(os.Stderr, "meshnode: %s instead of %d: too few nodes are online or have room; more copies are made when that changes\n",
-					render.Copies(all.SegmentCopies), o.Copies)
+				warnFewCopies(x, all.SegmentCopies, min(o.Copies, countStoringNodes(x).live), o.Copies)
 			}
 			warnOnlyPortable(all.OnlyPortable, os.Stderr)
 			return errors.Join(x.printJSON(all, nil), err)
@@ -122,9 +121,9 @@ func putInput(x *invocation, name string, o node.PutOptions) error {
 	is, _ := x.tree.StatHolders(x.ctx, name) // it only enables the warnings
 	if is.Segments != nil {
 		noteSpread("it", is.Segments.Copies, o.Spread, os.Stderr)
-		warnFewCopies(is.Segments.Copies, is.Segments.CopiesWanted, o.Copies, os.Stderr)
+		warnFewCopies(x, is.Segments.Copies, is.Segments.CopiesWanted, o.Copies)
 	} else {
-		warnFewCopies(len(is.Holders), is.CopiesWanted, o.Copies, os.Stderr)
+		warnFewCopies(x, len(is.Holders), is.CopiesWanted, o.Copies)
 	}
 	warnOnlyPortable(is.OnlyPortable, os.Stderr)
 	return nil
