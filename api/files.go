@@ -76,6 +76,9 @@ type Base struct {
 	// KeepMode says that the edit did not change the permission bits, so the file keeps those that
 	// it has when it is saved. FileInfo.Mode then applies only if there is no such file.
 	KeepMode bool `json:"keep_mode,omitempty"`
+	// Draft says that the content at CID is an unfinished state of this same save, as when a program
+	// flushes a file that it keeps open. The trash does not keep it.
+	Draft bool `json:"draft,omitempty"`
 }
 
 // PutOptions configures Tree.Put.

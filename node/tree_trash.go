@@ -11,6 +11,8 @@ type (
 	TrashEntry = api.TrashEntry
 	// RestoreOptions configures Tree.Restore. See [api.RestoreOptions].
 	RestoreOptions = api.RestoreOptions
+	// RestoreStep is what a restore would do at one path. See [api.RestoreStep].
+	RestoreStep = api.RestoreStep
 )
 
 // RemovePermanently is like Remove, but skips the trash. Earlier versions of the paths stay there.
@@ -24,14 +26,20 @@ func (t *Tree) Trash(ctx context.Context, name string) ([]TrashEntry, error) {
 	return t.n.core.Files.Trash(ctx, name)
 }
 
-// Restore brings back the latest entry that Trash lists for a path, or for each path that a pattern matches. For a
-// directory that was not removed itself, it does so for each path below it. Without o.Force, it prefers a removed
-// file to an overwritten one. Progress, which may be nil, counts paths.
+// Restore undoes the latest loss at a path, or at each path that a pattern matches. For a directory that exists, it
+// brings back what was removed from that directory, but nothing of an earlier one with its name, and no overwritten
+// version. O.Force changes only whether files are replaced. Progress, which may be nil, counts paths.
 //
 // Restore fails with fs.ErrNotExist if there is no such entry. If some paths have other files now, or no live node has
 // some content, it restores the rest and fails with fs.ErrExist or ErrNotFound. The entry then stays in the trash.
 func (t *Tree) Restore(ctx context.Context, name string, o RestoreOptions, progress Progress) (Transferred, error) {
 	return t.n.core.Files.Restore(ctx, name, o, progress)
+}
+
+// PlanRestore returns what Restore would do now, sorted by path, and changes nothing. It leaves out the paths that
+// already have their old content.
+func (t *Tree) PlanRestore(ctx context.Context, name string, o RestoreOptions) ([]RestoreStep, error) {
+	return t.n.core.Files.PlanRestore(ctx, name, o)
 }
 
 // EmptyTrash deletes the entries that Trash would list, frees their space, and returns them.

@@ -82,6 +82,9 @@ func handleTree(mux *http.ServeMux, n *node.Node) {
 	route.Restore.Handle(mux, func(ctx context.Context, q route.Name, report api.Progress) (api.Transferred, error) {
 		return t.Restore(ctx, q.Path, q.Restore, report)
 	})
+	route.PlanRestore.Handle(mux, func(ctx context.Context, q route.Name) ([]api.RestoreStep, error) {
+		return t.PlanRestore(ctx, q.Path, q.Restore)
+	})
 	change(mux, route.Mkdir, func(ctx context.Context, q route.Name) error {
 		return t.Mkdir(ctx, q.Path, *cmp.Or(q.Mode, new(fs.FileMode(0o755))), q.All)
 	})

@@ -54,9 +54,16 @@ func (t *Tree) Copy(ctx context.Context, from, to string, o CopyOptions) error {
 	if err := (copier{t, o.Move}).entry(ctx, e, dst, false); err != nil {
 		return err
 	}
-	if o.Move {
-		t.touchParent(ctx, src)
+	if !o.Move {
+		return nil
 	}
+
+	if e.Info.Kind == api.KindFolder {
+		t.markLeft(ctx, e)
+	} else {
+		t.renames.Add(e, dst, t.cfg.Clock())
+	}
+	t.touchParent(ctx, src)
 	return nil
 }
 

@@ -31,8 +31,9 @@ type removal struct {
 	all       bool // it includes the contents of a directory
 	permanent bool
 	// These are as in trash.Item.
-	began time.Time
-	root  string
+	began    time.Time
+	root     string
+	replaced bool
 }
 
 // Remove moves a file, a link or an empty directory to the trash. With all, it includes a directory's contents.
@@ -61,10 +62,15 @@ func (r removal) run(ctx context.Context, name string) error {
 	if err == nil {
 		err = r.remove(ctx, e)
 	}
-	if err == nil {
-		r.touchParent(ctx, clean)
+	if err != nil {
+		return pathError("remove", clean, err)
 	}
-	return pathError("remove", clean, err)
+
+	if r.permanent && e.Info.Kind == api.KindFolder {
+		r.markLeft(ctx, e)
+	}
+	r.touchParent(ctx, clean)
+	return nil
 }
 
 // remove removes e, or whatever replaces it in the meantime.
@@ -90,7 +96,9 @@ func (r removal) discard(ctx context.Context, e namespace.Entry) error {
 	if !r.permanent {
 		item := itemOf(e, r.began)
 		item.Root = r.root
-		if err := r.addToTrash(ctx, item); err != nil {
+		item.Replaced = r.replaced
+		item.Backup = r.root == "" && r.isBackup(ctx, e)
+		if err := r.addToTrash(ctx, item, writtenAt(e)); err != nil {
 			return fmt.Errorf("moving it to the trash: %w", err)
 		}
 	}

@@ -2,10 +2,7 @@ package meshfs
 
 import (
 	"context"
-	"fmt"
 	"io/fs"
-	"maps"
-	"path"
 	"slices"
 	"strings"
 	"sync"
@@ -16,7 +13,6 @@ import (
 	"github.com/meshnode/meshnode/internal/base/quantity"
 	"github.com/meshnode/meshnode/internal/core/data/meshfs/namespace"
 	"github.com/meshnode/meshnode/internal/core/data/trash"
-	"github.com/meshnode/meshnode/protocol"
 )
 
 const (
@@ -26,117 +22,71 @@ const (
 	maxNamed = 5
 )
 
-// Restore brings back each path that a pattern selects in the trash; see trash.Choose. It restores
-// what it can, and takes the items out of the trash only if that is everything, so it can be repeated.
+// Restore undoes the latest loss at each path that a pattern selects in the trash; see trash.History.Choose. It
+// restores what it can, and takes the items out of the trash only if that is everything, so it can be repeated.
 func (t *Tree) Restore(ctx context.Context, pattern string, o api.RestoreOptions, progress api.Progress) (api.Transferred, error) {
-	byPath, err := t.selectTrash(ctx, pattern)
+	plan, err := t.planRestore(ctx, pattern, o)
 	if err != nil {
 		return api.Transferred{}, err
 	}
-	var chosen []*trash.Removal
-	for name, removals := range byPath {
-		chosen = append(chosen, trash.Choose(name, removals, o)...)
-	}
-	if len(chosen) == 0 {
-		return api.Transferred{}, cause.Reword(fs.ErrNotExist, describeAbsence(pattern, o.ID))
-	}
 
-	items := itemsOf(chosen)
-	r := &restore{t: t, force: o.Force, progress: progress, entries: map[string]api.FileInfo{}}
-	for _, item := range items {
-		if other, has := r.entries[item.Info.Path]; !has || other.ModTime.Before(item.Info.ModTime) { // it was saved during its removal
-			r.entries[item.Info.Path] = item.Info
+	r := &restore{t: t, progress: progress}
+	steps := plan.steps()
+	for _, s := range steps {
+		if s.writes() {
+			r.total++
+		} else if s.action == "" && s.info.Kind != api.KindFolder {
+			r.done.Skipped++
 		}
 	}
-	if r.absent, err = t.missingContent(ctx, items); err == nil {
-		err = r.run(ctx)
-	}
-	if err != nil {
+
+	if err := r.run(ctx, plan); err != nil {
 		return r.done, err
 	}
-	return r.done, t.dropItems(ctx, items)
-}
-
-func describeAbsence(pattern, id string) string {
-	if id != "" {
-		return fmt.Sprintf("the trash has nothing of %s with the ID %s", pattern, id)
+	if err := leftOut(steps); err != nil {
+		return r.done, err
 	}
-	return "the trash has nothing of " + pattern
+	return r.done, t.dropItems(ctx, plan.items)
 }
 
 // restore is one call of Restore.
 type restore struct {
 	t        *Tree
-	force    bool
 	progress api.Progress
-	entries  map[string]api.FileInfo // by path
-	absent   map[protocol.CID]bool   // content that no live node has
+	total    int64 // paths to write
 
-	mu             sync.Mutex // guards the rest
-	done           api.Transferred
-	handled        int
-	taken, missing []string // the paths that it has left out
+	mu      sync.Mutex // guards the rest
+	done    api.Transferred
+	written int64
 }
 
-func (r *restore) run(ctx context.Context) error {
-	byDir := map[string][]api.FileInfo{}
-	for _, name := range slices.Sorted(maps.Keys(r.entries)) {
-		info := r.entries[name]
-		if info.Kind != api.KindFolder {
-			byDir[path.Dir(name)] = append(byDir[path.Dir(name)], info)
-		} else if byDir[name] == nil {
-			byDir[name] = []api.FileInfo{}
-		}
-	}
-
-	// A directory is filled only after its parent exists, and gets its time after its subdirectories.
-	var levels [][]string
-	for _, dir := range slices.Sorted(maps.Keys(byDir)) {
-		depth := strings.Count(dir, "/")
-		for len(levels) <= depth {
-			levels = append(levels, nil)
-		}
-		levels[depth] = append(levels[depth], dir)
-	}
-	for _, dirs := range levels {
-		if err := fanout.Do(ctx, parallelDirs, dirs, func(ctx context.Context, dir string) error { return r.fill(ctx, dir, byDir[dir]) }); err != nil {
+// run fills each directory after its parent, and sets the times of the directories when nothing changes them again.
+func (r *restore) run(ctx context.Context, plan *restorePlan) error {
+	for _, dirs := range plan.levels {
+		if err := fanout.Do(ctx, parallelDirs, dirs, r.fill); err != nil {
 			return err
 		}
 	}
-	if err := fanout.Do(ctx, parallelNames, slices.Concat(levels...), r.setTime); err != nil {
-		return err
-	}
-	return r.leftOut()
+	return fanout.Do(ctx, parallelNames, slices.Concat(plan.levels...), r.setTime)
 }
 
 // fill creates a directory if it is missing, and restores its files and links.
-func (r *restore) fill(ctx context.Context, dir string, infos []api.FileInfo) error {
-	mode := fs.FileMode(0o755)
-	old, wasRemoved := r.entries[dir]
-	if wasRemoved {
-		mode = fs.FileMode(old.Mode)
-	}
-	if err := r.t.Mkdir(ctx, path.Dir(dir), 0o755, true); err != nil {
-		return err
-	}
-	if e, err := r.t.lookup(ctx, dir); r.force && err == nil && e.Info.Kind != api.KindFolder {
-		if err := r.t.Remove(ctx, dir, false); err != nil {
+func (r *restore) fill(ctx context.Context, dir *dirToFill) error {
+	if dir.writes() {
+		if err := r.createDir(ctx, dir); err != nil {
 			return err
 		}
 	}
-	if err := r.t.Mkdir(ctx, dir, mode, true); err != nil {
-		return err
-	}
-	if wasRemoved {
-		r.count(old)
-	}
 
-	children, err := r.t.children(ctx, dir)
-	if err != nil {
-		return err
+	var writes []namespace.Entry
+	for _, file := range dir.files {
+		if file.writes() {
+			file.info.New = file.action == api.RestoreCreate // a file that has appeared since the plan stays
+			writes = append(writes, namespace.Entry{Info: file.info})
+		}
 	}
-	for batch := range slices.Chunk(r.selectWrites(infos, children), batchSize) {
-		if err := (copier{t: r.t}).batch(ctx, batch, dir); err != nil {
+	for batch := range slices.Chunk(writes, batchSize) {
+		if err := (copier{t: r.t}).batch(ctx, batch, dir.info.Path); err != nil {
 			return err
 		}
 		for _, e := range batch {
@@ -146,32 +96,24 @@ func (r *restore) fill(ctx context.Context, dir string, infos []api.FileInfo) er
 	return nil
 }
 
-// selectWrites returns those of a directory's files and links that must be written, given what it has now.
-func (r *restore) selectWrites(infos []api.FileInfo, children []namespace.Entry) (writes []namespace.Entry) {
-	existing := map[string]api.FileInfo{}
-	for _, e := range children {
-		existing[e.Info.Path] = e.Info
-	}
-
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	for _, info := range infos {
-		current, exists := existing[info.Path]
-		mayReplace := r.force && current.Kind != api.KindFolder
-		switch {
-		case exists && isSame(current, info):
-			r.done.Skipped++
-		case r.absent[info.CID]:
-			r.missing = append(r.missing, info.Path)
-		case exists && !mayReplace:
-			r.taken = append(r.taken, info.Path)
-		default:
-			info.New = !r.force
-			writes = append(writes, namespace.Entry{Info: info})
+func (r *restore) createDir(ctx context.Context, dir *dirToFill) error {
+	name := dir.info.Path
+	if dir.action == api.RestoreReplace {
+		if err := ignore(removal{Tree: r.t, replaced: true}.run(ctx, name), fs.ErrNotExist); err != nil {
+			return err
 		}
 	}
-	r.handled += len(infos) - len(writes)
-	return writes
+	if dir.removed != nil { // first, so that an interrupted restore can be repeated
+		mark := trash.Returned(*dir.removed, r.t.cfg.Clock())
+		if err := r.t.putInTrash(ctx, mark.Name(), mark.Encode()); err != nil {
+			return pathError("restore", name, err)
+		}
+	}
+	if err := r.t.Mkdir(ctx, name, fs.FileMode(dir.info.Mode), true); err != nil {
+		return err
+	}
+	r.count(dir.info)
+	return nil
 }
 
 func (r *restore) count(info api.FileInfo) {
@@ -186,29 +128,56 @@ func (r *restore) count(info api.FileInfo) {
 		r.done.Files++
 		r.done.Bytes += info.Size
 	}
-	r.handled++
+	r.written++
 	if r.progress != nil {
-		r.progress(int64(r.handled), int64(len(r.entries)))
+		r.progress(r.written, r.total)
 	}
 }
 
-// setTime gives a directory the time that it had, or else notes that its entries have changed.
-func (r *restore) setTime(ctx context.Context, dir string) error {
-	if old, wasRemoved := r.entries[dir]; wasRemoved {
-		return r.t.SetAttributes(ctx, dir, nil, &old.ModTime)
-	}
-	return pathError("set", dir, r.t.touch(ctx, dir))
-}
-
-// leftOut returns the error for the paths that were not restored, or nil.
-func (r *restore) leftOut() error {
-	slices.Sort(r.missing)
-	slices.Sort(r.taken)
+// setTime gives a restored directory the time that it had, or else notes that its entries have changed.
+func (r *restore) setTime(ctx context.Context, dir *dirToFill) error {
+	name := dir.info.Path
 	switch {
-	case len(r.missing) > 0:
-		return cause.Reword(api.ErrNotFound, "not restored, because no live node has the content: "+quantity.JoinUpTo(r.missing, ", ", maxNamed))
-	case len(r.taken) > 0:
-		return cause.Reword(fs.ErrExist, "not restored, because the path has something else now: "+quantity.JoinUpTo(r.taken, ", ", maxNamed))
+	case dir.action == api.RestoreTaken:
+		return nil
+	case dir.oldTime:
+		return r.t.SetAttributes(ctx, name, nil, &dir.info.ModTime)
+	case slices.ContainsFunc(dir.files, restoreStep.writes):
+		return pathError("set", name, r.t.touch(ctx, name))
 	}
 	return nil
+}
+
+// leftOut returns the error for the paths that a restore cannot write, or nil. It names the taken paths whatever else
+// is wrong, because those are the ones that a repetition with Force replaces.
+func leftOut(steps []restoreStep) error {
+	paths := map[api.RestoreAction][]string{}
+	kind := fs.ErrExist
+	for _, s := range steps {
+		paths[s.action] = append(paths[s.action], s.info.Path)
+		if s.action == api.RestoreTaken && s.info.Kind == api.KindFolder {
+			kind = api.ErrNotFolder
+		}
+	}
+	if len(paths[api.RestoreUnavailable]) > 0 {
+		kind = api.ErrNotFound
+	}
+
+	var reasons []string
+	for _, refusal := range []struct {
+		action api.RestoreAction
+		reason string
+	}{
+		{api.RestoreUnavailable, "no live node has the content"},
+		{api.RestoreTaken, "the path has something else now"},
+		{api.RestoreBlocked, "the path has a folder now, which must be moved away first"},
+	} {
+		if names := paths[refusal.action]; len(names) > 0 {
+			reasons = append(reasons, "because "+refusal.reason+": "+quantity.JoinUpTo(names, ", ", maxNamed))
+		}
+	}
+	if len(reasons) == 0 {
+		return nil
+	}
+	return cause.Reword(kind, "not restored, "+strings.Join(reasons, "; and "))
 }

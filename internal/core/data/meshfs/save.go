@@ -139,6 +139,9 @@ func (t *Tree) saveOne(ctx context.Context, s *save) (err error) {
 		return err
 	}
 	s.done = true
+	if isFile && !s.replaced {
+		t.trashRenamed(ctx, s.Info)
+	}
 	if s.Shown != nil && s.BeganFrom(s.Shown) {
 		t.trashReplaced(ctx, []namespace.Entry{*s.Shown}, protocol.FileState{}, s.Info)
 		return ignore(t.forget(ctx, *s.Shown, false), fs.ErrNotExist)

@@ -23,18 +23,25 @@ func itemOf(e namespace.Entry, removed time.Time) trash.Item {
 	return trash.Item{Version: dot.Actor ^ uint64(dot.At), Info: e.Info, Removed: removed}
 }
 
-// addToTrash writes an item, and drops an earlier one of its path if that has too many.
-func (t *Tree) addToTrash(ctx context.Context, item trash.Item) (err error) {
+// writtenAt returns when an entry's version was written.
+func writtenAt(e namespace.Entry) time.Time { return time.UnixMicro(e.Versions[0].Dot.At) }
+
+// putInTrash writes the entry of an item or a mark.
+func (t *Tree) putInTrash(ctx context.Context, name protocol.EntryName, value []byte) error {
 	for try := 1; ; try++ {
-		_, err = t.cfg.Entries.Put(ctx, item.Name(), item.Encode())
+		_, err := t.cfg.Entries.Put(ctx, name, value)
 		if !errors.Is(err, api.ErrMaybe) || try == forgetTries || !lifetime.Sleep(ctx, forgetWait) {
-			break
+			return err
 		}
 	}
-	if err != nil {
+}
+
+// addToTrash writes an item, and drops an earlier one of its path if that has too many.
+func (t *Tree) addToTrash(ctx context.Context, item trash.Item, written time.Time) error {
+	if err := t.putInTrash(ctx, item.Name(), item.Encode()); err != nil {
 		return err
 	}
-	if surplus, found := t.versions.Add(item); found {
+	if surplus, found := t.versions.Add(item, written); found {
 		t.logFailure(ctx, "failed to drop an old version from the trash", t.dropItem(ctx, surplus))
 	}
 	return nil
@@ -51,15 +58,45 @@ func (t *Tree) trashReplaced(ctx context.Context, earlier []namespace.Entry, sta
 	for _, e := range earlier {
 		stays := slices.ContainsFunc(state.Versions, func(v protocol.FileVersion) bool { return e.Has(v.Dot) })
 		isEmpty := e.Info.Size == 0 && e.Info.Kind != api.KindLink
-		if stays || isEmpty || isSame(e.Info, written) {
+		isDraft := written.Base != nil && written.Base.Draft && written.Base.CID == e.Info.CID
+		isLost := !stays && !isSame(e.Info, written)
+		if !isLost || isEmpty || isDraft {
 			continue
 		}
 		item := itemOf(e, t.cfg.Clock())
 		item.Replaced = true
-		if err := t.addToTrash(ctx, item); err != nil {
+		if err := t.addToTrash(ctx, item, writtenAt(e)); err != nil {
 			t.cfg.Logger.Warn("failed to keep the overwritten version of a file in the trash", "path", e.Info.Path, "error", err)
 		}
 	}
+}
+
+// trashRenamed treats a new file as an overwrite if the old file of that name has just been renamed; see trash.Renames.
+func (t *Tree) trashRenamed(ctx context.Context, written api.FileInfo) {
+	old, backup, found := t.renames.Rewritten(written.Path, t.cfg.Clock())
+	if !found {
+		return
+	}
+	// What was removed permanently in the meantime must not enter the trash.
+	if e, err := t.lookup(ctx, backup); err == nil && isSame(e.Info, old.Info) {
+		t.trashReplaced(ctx, []namespace.Entry{old}, protocol.FileState{}, written)
+	}
+}
+
+// isBackup reports whether the removal of a file ends a save by way of that file's name; see trash.Renames.
+func (t *Tree) isBackup(ctx context.Context, e namespace.Entry) bool {
+	original, found := t.renames.OriginalOf(e.Info, t.cfg.Clock())
+	if !found {
+		return false
+	}
+	_, err := t.lookup(ctx, original)
+	return err == nil
+}
+
+// markLeft records that a directory has left its path without going to the trash. It has left even if that fails.
+func (t *Tree) markLeft(ctx context.Context, dir namespace.Entry) {
+	mark := trash.Left(itemOf(dir, t.cfg.Clock()))
+	t.logFailure(ctx, "failed to record in the trash that a folder is gone", t.putInTrash(ctx, mark.Name(), mark.Encode()))
 }
 
 // isSame reports whether two entries have the same content.
@@ -67,29 +104,33 @@ func isSame(a, b api.FileInfo) bool {
 	return a.Kind == b.Kind && a.CID == b.CID && a.Target == b.Target
 }
 
-// selectTrash returns the removals that a path or a pattern selects; see trash.Select.
-func (t *Tree) selectTrash(ctx context.Context, pattern string) (map[string][]*trash.Removal, error) {
+// selectTrash returns the removals that a path or a pattern selects, as trash.Select does, and the whole trash.
+func (t *Tree) selectTrash(ctx context.Context, pattern string) (map[string][]*trash.Removal, *trash.History, error) {
 	clean, err := namespace.Clean(pattern)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	stored, err := t.cfg.Entries.ListLive(ctx, protocol.SpacePins, "")
 	if err != nil {
-		return nil, pathError("list", clean, err)
+		return nil, nil, pathError("list", clean, err)
 	}
+
 	var items []trash.Item
+	var marks []trash.Mark
 	now := t.cfg.Clock()
 	for _, key := range slices.Sorted(maps.Keys(stored)) {
 		if item, ok := trash.Decode(stored[key], now); ok {
 			items = append(items, item)
+		} else if mark, ok := trash.DecodeMark(stored[key], now); ok {
+			marks = append(marks, mark)
 		}
 	}
-	return trash.Select(trash.Group(items), clean), nil
+	return trash.Select(trash.Group(items), clean), trash.NewHistory(items, marks), nil
 }
 
 // listTrash is like selectTrash, but returns one list, the latest first.
 func (t *Tree) listTrash(ctx context.Context, pattern string) (all []*trash.Removal, _ error) {
-	byPath, err := t.selectTrash(ctx, pattern)
+	byPath, _, err := t.selectTrash(ctx, pattern)
 	for _, removals := range byPath {
 		all = append(all, removals...)
 	}
@@ -161,6 +202,9 @@ func describeRemovals(removals []*trash.Removal, missing map[protocol.CID]bool) 
 		for _, item := range r.Items {
 			if item.Info.Path == r.Path {
 				e.Kind = item.Info.Kind
+			}
+			if item.By != e.By {
+				e.BySeveral = true
 			}
 			if item.Expires().Before(e.Expires) {
 				e.Expires = item.Expires()

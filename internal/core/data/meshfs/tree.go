@@ -55,6 +55,7 @@ type Tree struct {
 	cfg      Config
 	chains   dotCache // the last dot issued for each path; never stored
 	versions trash.Versions
+	renames  trash.Renames
 	orphans  *orphanRepair
 	pins     *pinRepair
 }

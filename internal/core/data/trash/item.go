@@ -2,7 +2,10 @@
 //
 // Each [Item] is an entry beside the pins. That of a file is in the bucket of its content's pins, so the nodes that
 // hold the content see it, and keep their copies. It is not a pin: no node restores a lost copy for it, and a node
-// that is short of space drops its own. Earlier releases ignore it. The package has no state.
+// that is short of space drops its own. Earlier releases ignore it.
+//
+// [Group] joins items into removals, and [History.Choose] decides what a restore brings back. Only [Versions] and
+// [Renames] have state. They live in the memory of one node, and are safe for concurrent use.
 package trash
 
 import (
@@ -33,7 +36,9 @@ type Item struct {
 	Replaced bool
 	// Root is the directory whose recursive removal took the item, or "". All items of that have the same time.
 	Root string
-	By   peer.ID // set by Decode
+	// Backup means that the file was the old version of another one, which a program had renamed for a save.
+	Backup bool
+	By     peer.ID // set by Decode
 }
 
 // value is the stored form of an item.
@@ -51,6 +56,7 @@ type value struct {
 	Removed  int64        `cbor:"11,keyasint"` // Unix time in microseconds
 	Replaced bool         `cbor:"12,keyasint,omitempty"`
 	Root     int          `cbor:"13,keyasint,omitempty"` // its length, as a prefix of Path
+	Backup   bool         `cbor:"14,keyasint,omitempty"`
 }
 
 // Name returns the name of the item's entry.
@@ -76,12 +82,19 @@ func (i Item) Encode() []byte {
 	v.Removed = i.Removed.UnixMicro()
 	v.Replaced = i.Replaced
 	v.Root = len(i.Root)
+	v.Backup = i.Backup
 	return protocol.Encode(v)
 }
 
 // Decode returns the item that an entry records. Ok is false if the entry is nil, deleted, malformed or no item, and
 // if the item has expired.
 func Decode(e *protocol.Entry, now time.Time) (i Item, ok bool) {
+	i, ok = decode(e, now)
+	return i, ok && i.isValid()
+}
+
+// decode is like Decode, but leaves the check of the item's fields to the caller.
+func decode(e *protocol.Entry, now time.Time) (i Item, ok bool) {
 	var v value
 	if e == nil || e.Deleted || !IsItem(e.EntryName) {
 		return Item{}, false
@@ -90,7 +103,7 @@ func Decode(e *protocol.Entry, now time.Time) (i Item, ok bool) {
 		return Item{}, false
 	}
 
-	i = Item{Version: v.Version, Replaced: v.Replaced, Root: v.Path[:v.Root], By: e.Stamp.By}
+	i = Item{Version: v.Version, Replaced: v.Replaced, Root: v.Path[:v.Root], Backup: v.Backup, By: e.Stamp.By}
 	i.Removed = time.UnixMicro(v.Removed)
 	i.Info = api.FileInfo{Path: v.Path, Kind: v.Kind, Size: v.Size, Target: v.Target, Copies: v.Copies, Spread: v.Spread}
 	i.Info.Mode = v.Mode & uint32(fs.ModePerm)
@@ -100,7 +113,7 @@ func Decode(e *protocol.Entry, now time.Time) (i Item, ok bool) {
 		i.Info.CID, _ = protocol.ParseCID(text) // isValid notices an error
 	}
 	isCurrent := now.Before(i.Expires()) && i.Removed.Before(now.Add(KeepFor))
-	return i, isCurrent && i.isValid() && i.Name() == e.EntryName
+	return i, isCurrent && i.Name() == e.EntryName
 }
 
 // isValid reports whether an item, which any member may have written, is safe to show and to restore.

@@ -12,7 +12,8 @@ import (
 	"github.com/meshnode/meshnode/api"
 )
 
-// maxPause is the longest pause within the removal of a directory whose entries are removed one by one.
+// maxPause is the longest pause between two steps of one action, such as the removal of a directory whose entries are
+// removed one by one, or a save by way of another name.
 const maxPause = time.Minute
 
 // Removal is what one action took out of the tree: a file, or a directory with its contents.
@@ -171,36 +172,4 @@ func selectBy(all []*Removal, match func(name string) (top string, ok bool)) map
 		}
 	}
 	return found
-}
-
-// Choose returns those of the removals that Select has found for a path which a restore brings back.
-//
-// With an ID, it is that one. Otherwise it is the latest of the path itself, or, if that is a directory which has
-// stayed, the latest of each path below it. Unless the restore may replace files, any removal precedes an overwrite.
-func Choose(name string, removals []*Removal, o api.RestoreOptions) []*Removal {
-	if o.ID != "" {
-		return filter(removals, func(r *Removal) bool { return r.ID() == o.ID })
-	}
-	if removed := filter(removals, func(r *Removal) bool { return !r.IsOverwrite() }); !o.Force && len(removed) > 0 {
-		removals = removed
-	}
-	if own := filter(removals, func(r *Removal) bool { return r.Path == name }); len(own) > 0 {
-		return own[:1]
-	}
-
-	seen := map[string]bool{}
-	return filter(removals, func(r *Removal) bool {
-		isLatest := !seen[r.Path]
-		seen[r.Path] = true
-		return isLatest
-	})
-}
-
-func filter(removals []*Removal, keep func(*Removal) bool) (kept []*Removal) {
-	for _, r := range removals {
-		if keep(r) {
-			kept = append(kept, r)
-		}
-	}
-	return kept
 }

@@ -79,12 +79,26 @@ func TestVersions(t *testing.T) {
 		item.Replaced = true
 		names[item.Name()] = hour
 		hours = append(hours, hour)
-		if surplus, found := v.Add(item); found {
+		if surplus, found := v.Add(item, item.Removed.Add(-time.Hour)); found {
 			hours = slices.DeleteFunc(hours, func(h int) bool { return h == names[surplus] })
 		}
 	}
 	if want := []int{0, 24, 48, 69, 70, 71}; !slices.Equal(hours, want) {
 		t.Errorf("the versions of the hours %v stay, want %v", hours, want)
+	}
+}
+
+func TestMarksAreNoItems(t *testing.T) {
+	dir := itemAt(1, api.KindFolder, "/d")
+	for _, mark := range []Mark{Left(dir), Returned(dir, epoch)} {
+		e := &protocol.Entry{EntryName: mark.Name(), Value: mark.Encode()}
+		_, isItem := Decode(e, epoch)
+		if _, isMark := DecodeMark(e, epoch); isItem || !isMark || e.EntryName == dir.Name() {
+			t.Errorf("%+v is an item: %v, and a mark: %v", mark, isItem, isMark)
+		}
+	}
+	if _, isMark := DecodeMark(entryOf(dir), epoch); isMark {
+		t.Error("an item is a mark")
 	}
 }
 
@@ -94,32 +108,39 @@ func TestChoose(t *testing.T) {
 		item.Root = "/d"
 		return item
 	}
+	removed := []Item{within(1, api.KindLink, "/d/a"), within(1, api.KindFolder, "/d")}
+	removed[0].Version = 0
 	for what, c := range map[string]struct {
-		items []Item
-		want  []string
+		items  []Item
+		marks  []Mark
+		exists bool
+		want   []string
 	}{
 		"an interrupted removal is repeated": {
-			[]Item{within(1, api.KindLink, "/d/a"), within(500, api.KindLink, "/d/b"), within(500, api.KindFolder, "/d")},
-			[]string{"/d", "/d/a", "/d/b"},
+			items: []Item{within(1, api.KindLink, "/d/a"), within(500, api.KindLink, "/d/b"), within(500, api.KindFolder, "/d")},
+			want:  []string{"/d", "/d/a", "/d/b"},
 		},
-		"the folder is removed twice": {
-			[]Item{within(1, api.KindLink, "/d/a"), within(1, api.KindFolder, "/d"), within(9, api.KindFolder, "/d")},
-			[]string{"/d"},
-		},
+		"an interrupted removal has left the folder": {items: removed[:1], exists: true, want: []string{"/d/a"}},
+		"the folder is removed twice":                {items: append(removed[:2:2], within(9, api.KindFolder, "/d")), want: []string{"/d"}},
 		"a new folder of that name loses a file": {
-			[]Item{within(1, api.KindLink, "/d/a"), within(1, api.KindFolder, "/d"), itemAt(9, api.KindLink, "/d/.swp")},
-			[]string{"/d", "/d/a"},
+			items: append(removed[:2:2], itemAt(9, api.KindLink, "/d/b")), exists: true, want: []string{"/d/b"},
+		},
+		"a restore has brought back a part": {
+			items: removed, marks: []Mark{Returned(removed[1], epoch.Add(time.Minute))}, exists: true, want: []string{"/d", "/d/a"},
+		},
+		"a restore has brought back a part of an older folder": {
+			items: append(removed[:2:2], itemAt(5, api.KindLink, "/d/b"), within(9, api.KindFolder, "/d")),
+			marks: []Mark{Returned(removed[1], epoch.Add(time.Minute))}, exists: true, want: []string{"/d", "/d/a"},
 		},
 		"the folder stays": {
-			[]Item{itemAt(1, api.KindLink, "/d/a"), itemAt(2, api.KindLink, "/d/b"), itemAt(3, api.KindLink, "/d/a")},
-			[]string{"/d/a", "/d/b"},
+			items:  []Item{itemAt(1, api.KindLink, "/d/a"), itemAt(2, api.KindLink, "/d/b"), itemAt(3, api.KindLink, "/d/a")},
+			exists: true, want: []string{"/d/a", "/d/b"},
 		},
 	} {
+		q := Request{Path: "/d", Removals: Select(Group(c.items), "/d")["/d"], Dirs: map[string]bool{"/d": c.exists}, Now: epoch}
 		var got []string
-		for _, r := range Choose("/d", Select(Group(c.items), "/d")["/d"], api.RestoreOptions{}) {
-			for _, item := range r.Items {
-				got = append(got, item.Info.Path)
-			}
+		for _, item := range NewHistory(c.items, c.marks).Choose(q) {
+			got = append(got, item.Info.Path)
 		}
 		if slices.Sort(got); !slices.Equal(got, c.want) {
 			t.Errorf("%s: a restore brings back %q, want %q", what, got, c.want)

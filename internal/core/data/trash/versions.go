@@ -1,6 +1,7 @@
 package trash
 
 import (
+	"math/bits"
 	"path"
 	"sync"
 	"time"
@@ -10,10 +11,10 @@ import (
 )
 
 const (
-	// latestVersions of a path stay, and of the earlier ones one in each versionGap.
+	// latestVersions of a series stay, and of the earlier ones one in each versionGap.
 	latestVersions = 3
 	versionGap     = 24 * time.Hour
-	// maxRemembered bounds the paths that a Versions remembers. Beyond it, it starts over.
+	// maxRemembered bounds what a Versions or a Renames remembers. Beyond it, it starts over.
 	maxRemembered = 1 << 15
 )
 
@@ -25,10 +26,13 @@ type Versions struct {
 	count int
 }
 
-// series tells the overwritten versions of a path from its removed ones, so that neither displace the others.
+// series holds the versions of a path that may displace each other. Overwritten versions never displace removed
+// ones. Nor do versions displace one that lasted much longer: however often a script saves a file within seconds,
+// the version that had been there for a minute stays.
 type series struct {
 	name     string
 	replaced bool
+	lifetime int // 0 for less than a second, and one more for each doubling
 }
 
 type version struct {
@@ -36,9 +40,9 @@ type version struct {
 	removed time.Time
 }
 
-// Add records a new item, and returns the entry of an earlier one that must go, if there is one. That is never a part
-// of a directory's removal.
-func (v *Versions) Add(item Item) (surplus protocol.EntryName, found bool) {
+// Add records a new item whose version was written at some time. It returns the entry of an earlier item that must go,
+// if there is one. That is never a part of a directory's removal.
+func (v *Versions) Add(item Item, written time.Time) (surplus protocol.EntryName, found bool) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	if item.Info.Kind == api.KindFolder {
@@ -49,7 +53,9 @@ func (v *Versions) Add(item Item) (surplus protocol.EntryName, found bool) {
 		return surplus, false
 	}
 
-	dir, key := path.Dir(item.Info.Path), series{path.Base(item.Info.Path), item.Replaced}
+	seconds := max(0, item.Removed.Sub(written)/time.Second)
+	key := series{path.Base(item.Info.Path), item.Replaced, bits.Len64(uint64(seconds))}
+	dir := path.Dir(item.Info.Path)
 	if v.dirs == nil || v.count >= maxRemembered {
 		v.dirs, v.count = map[string]map[series][]version{}, 0
 	}

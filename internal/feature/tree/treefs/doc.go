@@ -6,6 +6,7 @@
 // write copies the content to a spool file on the local disk. Handles that opened the same version
 // share it, and see each other's writes at once. [Handle.Flush] and [Handle.Close] save the spool
 // and name the version that it began from, so the tree keeps a concurrent edit as a conflict file.
+// To the trash, all flushes between an open and the last close are one save.
 //
 // [Handle.Lock] takes advisory locks. They exclude each other locally as POSIX specifies. While a
 // path has any lock, the FS holds the path's lease, which excludes every other FS. Taking a lock

@@ -39,6 +39,9 @@ type file struct {
 	gone     bool     // removed, replaced or abandoned: it must not be saved
 	lockLost bool     // its changes were made under a lock that was lost: saves fail
 	modeSet  bool     // its mode was changed here, and the tree lacks that change
+	// draft means that info.CID was written since the file was last opened for writing or locked. It is then
+	// an unfinished state of the present save, which the trash must not keep.
+	draft bool
 	// written counts the changes to the content, and saved is its value at the last save.
 	written, saved uint64
 }

@@ -107,6 +107,9 @@ func (t *FS) acquire(asked uint64, info api.FileInfo, write bool) (*file, error)
 		return nil, err
 	}
 	p.current.addRef(write)
+	if write {
+		p.current.beginSave()
+	}
 	return p.current, nil
 }
 

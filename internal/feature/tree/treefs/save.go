@@ -11,6 +11,14 @@ import (
 	"github.com/meshnode/meshnode/api"
 )
 
+// beginSave makes the version in the tree a finished one, which the next write moves to the trash. An open calls
+// it instead of the last close, because the kernel may report that close only after the next open.
+func (f *file) beginSave() {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.draft = false
+}
+
 // save writes the file's unsaved changes, if any, to the tree.
 func (f *file) save(ctx context.Context) error {
 	f.saving.Lock()
@@ -35,7 +43,7 @@ func (f *file) store(ctx context.Context) error {
 	f.mu.Lock()
 	info, spool, written, lockLost := f.info, f.spool, f.written, f.lockLost
 	clean := f.gone || written == f.saved
-	base := &api.Base{CID: info.CID, KeepMode: info.CID.Defined() && !f.modeSet}
+	base := &api.Base{CID: info.CID, KeepMode: info.CID.Defined() && !f.modeSet, Draft: f.draft}
 	f.mu.Unlock()
 	switch {
 	case clean:
@@ -69,6 +77,9 @@ func (f *file) store(ctx context.Context) error {
 	f.saved, f.modeSet = written, false
 	if saved.CID.Defined() {
 		f.info.Mode = saved.Mode
+	}
+	if saved.CID != base.CID { // otherwise the version from before the save is still in the tree
+		f.draft = true
 	}
 	f.info.CID, f.info.Copies, f.info.Spread, f.info.By = saved.CID, saved.Copies, saved.Spread, saved.By
 	return nil

@@ -55,6 +55,8 @@ var (
 	Trash = call[Name, []api.TrashEntry]("POST /v1/fs/trash")
 	// Restore brings `{"path", "restore": {"id", "force"}}` back from the trash, and returns a summary.
 	Restore = transfer[Name, api.Transferred]("POST /v1/fs/restore")
+	// PlanRestore takes the same request, changes nothing, and returns the [steps](json.md#steps-of-a-restore) of that restore.
+	PlanRestore = call[Name, []api.RestoreStep]("POST /v1/fs/restore/plan")
 	// Copy copies `{"path", "to", "new"}`. `"new": true` never replaces an existing file.
 	Copy = transfer[Name, None]("POST /v1/fs/copy")
 	// Rename moves `{"path", "to", "new"}` in the same way.

@@ -1,0 +1,197 @@
+package trash
+
+import (
+	"cmp"
+	"iter"
+	"path"
+	"slices"
+	"time"
+
+	"github.com/meshnode/meshnode/api"
+)
+
+// History knows which directories each path has had.
+type History struct {
+	dirs     map[string][]Item      // the removed ones, the earliest first
+	left     map[string][]time.Time // when one left in another way
+	absences map[string][]absence   // of the removed ones that a restore has created again
+}
+
+// absence is the time from a directory's removal to its return.
+type absence struct{ from, until time.Time }
+
+// NewHistory returns the history that the whole trash tells.
+func NewHistory(items []Item, marks []Mark) *History {
+	h := &History{dirs: map[string][]Item{}, left: map[string][]time.Time{}, absences: map[string][]absence{}}
+	for _, item := range items {
+		if item.Info.Kind == api.KindFolder {
+			h.dirs[item.Info.Path] = append(h.dirs[item.Info.Path], item)
+		}
+	}
+	for _, dirs := range h.dirs {
+		slices.SortFunc(dirs, func(a, b Item) int { return a.Removed.Compare(b.Removed) })
+	}
+	for _, m := range marks {
+		if name := m.item.Info.Path; m.item.Info.Kind == kindLeft {
+			h.left[name] = append(h.left[name], m.item.Removed)
+		} else {
+			h.absences[name] = append(h.absences[name], absence{m.item.Removed, m.item.Info.ModTime})
+		}
+	}
+	return h
+}
+
+// hasReturned reports whether a restore has created a removed directory again.
+func (h *History) hasReturned(dir Item) bool {
+	isOwn := func(a absence) bool { return a.from.Equal(dir.Removed) }
+	return dir.Info.Kind == api.KindFolder && slices.ContainsFunc(h.absences[dir.Info.Path], isOwn)
+}
+
+// wasAbsent reports whether a directory at or above a path was in the trash at some time, and has returned since.
+// What happened at the path at that time does not concern that directory.
+func (h *History) wasAbsent(name string, at time.Time) bool {
+	covers := func(a absence) bool { return at.After(a.from) && at.Before(a.until) }
+	for dir := range upward(name) {
+		if slices.ContainsFunc(h.absences[dir], covers) {
+			return true
+		}
+	}
+	return false
+}
+
+// DirAt returns the directory that a path had at some time, if that has been removed since.
+func (h *History) DirAt(name string, at time.Time) (dir Item, found bool) {
+	for _, dir := range h.dirs[name] {
+		if !dir.Removed.Before(at) {
+			return dir, !h.hasLeft(name, at, dir.Removed)
+		}
+	}
+	return Item{}, false
+}
+
+// hasLeft reports whether a directory at or above a path has left between two times.
+func (h *History) hasLeft(name string, from, until time.Time) bool {
+	for dir := range upward(name) {
+		for _, at := range h.left[dir] {
+			isBetween := at.After(from) && !at.After(until)
+			if isBetween && !h.wasAbsent(dir, at) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// Request asks what to restore at one path.
+type Request struct {
+	Path     string
+	Removals []*Removal // those that Select has found for the path; at least one
+	ID       string     // of the removal, or ""
+	// Dirs holds those that are directories now among Path and the paths of the removed directories below it.
+	Dirs map[string]bool
+	Now  time.Time
+}
+
+// Choose returns the items that undo the latest loss at a path, with at most one item for each path.
+//
+// For a directory that exists, those are the items that are missing from it. Otherwise they are the path's latest
+// removal or overwrite. The choice never depends on whether the restore may replace files.
+func (h *History) Choose(q Request) []Item {
+	if q.ID != "" {
+		var items []Item
+		for _, r := range q.Removals {
+			if r.ID() == q.ID {
+				items = append(items, r.Items...)
+			}
+		}
+		return latestItems(items)
+	}
+	if q.Dirs[q.Path] {
+		return h.missing(q, q.Now.Add(KeepFor)) // another node's clock may be ahead
+	}
+
+	latest := q.Removals[0]
+	if latest.Path == q.Path {
+		return latestItems(latest.Items)
+	}
+	return h.missing(q, latest.At) // the directory was moved, or removed permanently
+}
+
+// missing returns what was removed from the directory that a path had at some time.
+func (h *History) missing(q Request, at time.Time) (chosen []Item) {
+	// ended holds the paths whose earlier items do not count, with all below them. Each has had a later loss, or
+	// now has another directory than the removed one.
+	ended := map[string]bool{}
+	for _, r := range q.Removals {
+		items := slices.DeleteFunc(latestItems(r.Items), func(item Item) bool { return h.wasAbsent(item.Info.Path, item.Removed) })
+		if len(items) == 1 && items[0].Info.Path == q.Path && items[0].Info.Kind != api.KindFolder {
+			continue // a file had the directory's name
+		}
+		for _, item := range items {
+			if item.Info.Kind == api.KindFolder && q.Dirs[item.Info.Path] && !h.hasReturned(item) {
+				ended[item.Info.Path] = true
+			}
+		}
+
+		for _, item := range items {
+			name := item.Info.Path
+			isPartOfSave := item.Replaced || item.Backup && r.Path == name
+			if !isPartOfSave && !isUnder(name, ended) && !h.hasLeft(name, item.Removed, at) {
+				chosen = append(chosen, item)
+			}
+		}
+		for _, item := range items {
+			hasReturned := h.hasReturned(item) && q.Dirs[item.Info.Path]
+			if !hasReturned {
+				ended[item.Info.Path] = true
+			}
+		}
+	}
+
+	isMissing := func(item Item) bool { return item.Info.Kind != api.KindFolder || !q.Dirs[item.Info.Path] }
+	if !slices.ContainsFunc(chosen, isMissing) {
+		return nil
+	}
+	return latestItems(chosen)
+}
+
+// latestItems returns the latest item of each path, without those below a path whose item is not a directory. A
+// removal has several if it was interrupted and repeated, or if a file was saved during it.
+func latestItems(items []Item) []Item {
+	items = slices.Clone(items)
+	slices.SortStableFunc(items, func(a, b Item) int {
+		return cmp.Or(b.Removed.Compare(a.Removed), b.Info.ModTime.Compare(a.Info.ModTime))
+	})
+
+	var latest []Item
+	seen, files := map[string]bool{}, map[string]bool{}
+	for _, item := range items {
+		if name := item.Info.Path; !seen[name] {
+			seen[name] = true
+			files[name] = item.Info.Kind != api.KindFolder
+			latest = append(latest, item)
+		}
+	}
+	return slices.DeleteFunc(latest, func(item Item) bool { return isUnder(path.Dir(item.Info.Path), files) })
+}
+
+// isUnder reports whether a set has a clean path, or one above it.
+func isUnder(name string, set map[string]bool) bool {
+	for at := range upward(name) {
+		if set[at] {
+			return true
+		}
+	}
+	return false
+}
+
+// upward yields a clean path and those above it, without the root.
+func upward(name string) iter.Seq[string] {
+	return func(yield func(string) bool) {
+		for at := name; at != "/"; at = path.Dir(at) {
+			if !yield(at) {
+				return
+			}
+		}
+	}
+}
