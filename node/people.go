@@ -23,7 +23,7 @@ type UsageReport = api.UsageReport
 func (n *Node) People() *People { return &People{n} }
 
 // Join asks that this node belong to a person. Another node must then call Accept, unless this node is an admin
-// and the person has no machine. Join fails with ErrInput and ErrOldMembers.
+// and the person has no machine. Join fails with ErrInput, ErrOldMembers and ErrUnreachable.
 func (p *People) Join(ctx context.Context, person string) (Ownership, error) {
 	if err := p.check(ctx); err != nil {
 		return Ownership{}, err

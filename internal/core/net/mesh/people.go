@@ -20,6 +20,7 @@ func (m *Mesh) People() *people.Directory { return m.people.Directory() }
 func (m *Mesh) loadPeople() (err error) {
 	m.people, err = people.Load(people.Config{
 		Dir: m.dir, Sync: !m.cfg.Volatile, Self: m.id, Roster: m.roster, Logger: m.log,
+		IsNew: m.id.Newcomer || len(m.roster.List()) == 1, IsAlone: m.isOnlyMember,
 		Changed: func(own bool) {
 			m.view.Notify()
 			if own {
@@ -28,6 +29,11 @@ func (m *Mesh) loadPeople() (err error) {
 		},
 	})
 	return err
+}
+
+// isOnlyMember reports whether all other members were removed or have departed.
+func (m *Mesh) isOnlyMember() bool {
+	return !slices.ContainsFunc(m.Admitted(), func(a api.Admission) bool { return a.ID != m.id.ID && a.Removed == nil })
 }
 
 // syncPeople exchanges statements with all connected members.
@@ -42,7 +48,8 @@ func (m *Mesh) refreshPeople() {
 	}
 }
 
-// AskOwner makes this node ask to belong to a person, and returns the outcome. It fails with api.ErrInput.
+// AskOwner makes this node ask to belong to a person, and returns the outcome. It fails with api.ErrInput and
+// api.ErrUnreachable.
 func (m *Mesh) AskOwner(ctx context.Context, person string) (api.Ownership, error) {
 	m.syncPeople(ctx)
 	if err := m.people.Ask(person); err != nil {

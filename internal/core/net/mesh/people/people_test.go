@@ -315,3 +315,48 @@ func describe(w *world, d *Directory) (text string) {
 	}
 	return text
 }
+
+// restart loads a machine's statements again.
+func (w *world) restart(m *machine) {
+	cfg := m.cfg
+	cfg.IsNew = false
+	m.Set, _ = Load(cfg) // a damaged file leaves a usable set
+}
+
+func TestRequestAfterLostFileIsNotUndone(t *testing.T) {
+	losses := map[string]func(path string) error{
+		"deleted": os.Remove,
+		"zeroed":  func(path string) error { return os.WriteFile(path, make([]byte, 9), 0o600) },
+		"damaged": func(path string) error { return os.WriteFile(path, []byte("damaged"), 0o600) },
+	}
+	for name, lose := range losses {
+		t.Run(name, func(t *testing.T) {
+			w, _ := newWorld(t)
+			laptop := w.join("laptop", "ada", protocol.AllRoles()...)
+			w.must(lose(laptop.cfg.Dir.Path(datadir.PeopleFile)))
+			w.restart(laptop)
+			wantError(t, laptop.Ask("bob"), api.ErrUnreachable)
+			w.token(laptop, "eve") // this writes the file again
+			w.restart(laptop)
+			wantError(t, laptop.Ask("bob"), api.ErrUnreachable)
+
+			w.sync()
+			w.want("ada", "laptop")
+			w.restart(laptop)
+			w.must(laptop.Ask("bob"))
+			w.sync()
+			w.want("bob", "laptop")
+		})
+	}
+}
+
+func TestNodeWithoutStatementsAsksOffline(t *testing.T) {
+	w, founder := newWorld(t)
+	laptop := w.join("laptop", "")
+	w.restart(laptop)
+	w.must(laptop.Ask("ada"))
+	w.sync()
+	w.must(founder.Accept(laptop.ID))
+	w.sync()
+	w.want("ada", "laptop")
+}

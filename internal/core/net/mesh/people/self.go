@@ -16,7 +16,7 @@ import (
 const maxNamed = 4
 
 // Ask makes this node ask to belong to a person. If it is an admin and the person has no machine, it accepts itself.
-// Ask fails with api.ErrInput.
+// Ask fails with api.ErrInput, and with api.ErrUnreachable if only the other members can know the node's present owner.
 func (s *Set) Ask(person string) error {
 	if err := protocol.CheckPerson(person); err != nil {
 		return cause.Reword(api.ErrInput, err.Error())
@@ -27,6 +27,10 @@ func (s *Set) Ask(person string) error {
 	return s.act(func(self *node) error {
 		if self.person == person {
 			return nil
+		}
+		if !s.isInformed && !s.cfg.IsAlone() {
+			return cause.Reword(api.ErrUnreachable, "this node has no record of whether it has an owner already, "+
+				"and reaches no member that could tell it")
 		}
 		if err := s.request(self, person); err != nil {
 			return err

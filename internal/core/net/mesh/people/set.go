@@ -30,6 +30,9 @@ type Config struct {
 	Sync   bool // the file must survive a power loss
 	Self   *auth.Identity
 	Roster *auth.Roster
+	IsNew  bool // the node cannot have signed a statement that another member has
+	// IsAlone reports whether the mesh has no other member, online or not.
+	IsAlone func() bool
 	// Changed is called after each change but those of Load, and told whether this node has signed a statement.
 	Changed func(own bool)
 	Logger  *slog.Logger
@@ -44,6 +47,9 @@ type Set struct {
 	records  []*record
 	has      map[peer.ID]bool // by record.id
 	bySigner map[peer.ID]int
+	// isInformed means that the set has all claims of this node. That is not known from a loss of the file until the next
+	// exchange. A request could then repeat the number of a lost claim, which would override it.
+	isInformed bool
 }
 
 // Load returns the statements that earlier runs have stored. If the file is damaged, it returns a usable set along
@@ -53,6 +59,16 @@ func Load(cfg Config) (*Set, error) {
 	stored, err := datadir.ReadList[protocol.Signed](cfg.Dir, datadir.PeopleFile, "statements")
 	s.merge(stored, true)
 	s.publish()
+
+	// An empty list differs from a missing file. A node that is not informed signs only acceptances.
+	isOwnAcceptance := func(r *record) bool { return r.By == cfg.Self.ID && r.isAcceptance() }
+	showsInformed := func(r *record) bool { return !isOwnAcceptance(r) }
+	isEmptyList := stored != nil && len(stored) == 0
+	s.isInformed = isEmptyList || slices.ContainsFunc(s.records, showsInformed)
+	if cfg.IsNew && !s.isInformed && err == nil {
+		s.isInformed = true
+		s.saveOrWarn()
+	}
 	return s, err
 }
 
@@ -70,12 +86,18 @@ func (s *Set) Refresh() {
 // is the only time at which the node answers an acceptance by itself, because an outdated view could cause a conflict.
 func (s *Set) Add(all []protocol.Signed) bool {
 	s.mu.Lock()
+	before := s.self().claim
 	added := s.merge(all, false)
 	if added {
 		s.publish()
-		if err := s.save(s.records); err != nil {
-			s.cfg.Logger.Warn("failed to save the owners of the nodes; the node will ask the others after its next start", "err", err)
-		}
+	}
+	if added || !s.isInformed {
+		s.saveOrWarn()
+	}
+	s.isInformed = true
+	if after := s.self().claim; before != nil && after != nil && after.Person != before.Person { // as after a restore
+		s.cfg.Logger.Warn("the other members have a later request of this node for an owner, which now counts; "+
+			"to change that, run meshnode member owner", "before", before.Person, "now", after.Person)
 	}
 	signed, err := s.advance()
 	s.mu.Unlock()
@@ -155,6 +177,12 @@ func (s *Set) state(st statement) error {
 	s.insert(r)
 	s.publish()
 	return nil
+}
+
+func (s *Set) saveOrWarn() {
+	if err := s.save(s.records); err != nil {
+		s.cfg.Logger.Warn("failed to save the owners of the nodes; the node will ask the others after its next start", "err", err)
+	}
 }
 
 func (s *Set) save(records []*record) error {

@@ -51,6 +51,7 @@ func (w *world) start(name string, id *auth.Identity) *machine {
 	w.must(err)
 	set, err := Load(Config{
 		Dir: datadir.Dir(w.t.TempDir()), Self: id, Roster: roster, Changed: func(bool) {}, Logger: slog.New(slog.DiscardHandler),
+		IsNew: true, IsAlone: func() bool { return len(w.machines) == 1 },
 	})
 	w.must(err)
 	m := &machine{set, id, name}
