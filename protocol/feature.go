@@ -43,6 +43,7 @@ const (
 	FeatureSharedEnv // Secrets.Shared
 	FeatureBackoff   // ManifestBackoff and Failure.NotBefore
 	FeatureItemCalls // Manifest.CallsEachItem
+	FeatureKeptHours // it keeps copies of other nodes' usage
 )
 
 // features gives each feature its level. A node of levelLabeled states no level, so each of its features has a
@@ -86,6 +87,7 @@ var features = [...]struct {
 	FeatureSharedEnv: {level: LevelSmallJobs},
 	FeatureBackoff:   {level: LevelSmallJobs},
 	FeatureItemCalls: {level: LevelSmallJobs},
+	FeatureKeptHours: {level: LevelSmallJobs},
 }
 
 // Label returns the label that a job requires in order to run only on nodes with the feature. It is empty if

@@ -28,8 +28,8 @@ func newUsage(a *app) *cobra.Command {
 they kept them busy. They include failed runs and removed jobs. A submitter that belongs to
 no person has a row of its own.
 
-Each node keeps its own record, by the hour, for 400 days. The work of a node that cannot be
-asked is not included, and the report names that node.`,
+Each node keeps its own record, by the hour, for 400 days. Drained and ephemeral nodes leave
+a copy with the others. The report names each node whose work it lacks.`,
 		example: `meshnode usage --since 30d
 meshnode usage --since 2030-01-01 --json | jq '[.rows[].gpu_hours] | add'`,
 		json: true,

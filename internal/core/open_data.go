@@ -159,7 +159,7 @@ func (n *Node) openMaintenance() error {
 	server := replica.NewServer(n.Replicas, n.Engine, n.localShortage, n.Collector.Evict)
 	n.Drainer = repair.NewDrainer(repair.DrainConfig{
 		Loop: n.Repair, Worker: n.Engine, Submitter: n.Submit.EarlyJobs, Leave: n.stop, Registers: n.Registers,
-		Checkpoints: n.Checkpoints, HandKeys: n.jobKeys.HandOver, Processes: n.runningCalls,
+		Checkpoints: n.Checkpoints, HandKeys: n.jobKeys.HandOver, HandUsage: n.Meter.HandOver, Processes: n.runningCalls,
 		Quiesce: func(ctx context.Context) error { return cmp.Or(server.Quiesce(ctx), n.Content.AdoptLegacy(ctx)) },
 	})
 	n.Pause = pause.New(pause.Config{Dir: c.Dir, Worker: n.Engine, Members: n.Mesh, Logger: c.Logger, Busy: c.Busy, Watch: c.WatchBusy})

@@ -103,7 +103,7 @@ func (n *Node) watchCrashes() *crash.Watch {
 // openEngine creates the coordinators and the worker of this node, and the client that asks those of all nodes.
 func (n *Node) openEngine() (err error) {
 	c := n.Config
-	n.Meter = meter.Reporter{Cluster: n.Cluster, Members: n.Mesh, Meter: meter.Open(c.Path(UsageDir), !c.Testing, c.Logger)}
+	n.Meter = meter.NewReporter(n.Cluster, n.Mesh, meter.Open(c.Path(UsageDir), !c.Testing, c.Logger))
 	n.Meter.Register()
 	n.Engine, err = engine.New(engine.Config{
 		Cluster: n.Cluster, Store: n.Store, Ledgers: n.Ledgers, Replicas: n.Replicas, Runner: n.Runner, Memos: n.Entries,

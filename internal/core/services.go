@@ -103,7 +103,7 @@ type services struct {
 	Inputs  task.Inputs
 	Runner  *task.Runner
 
-	Meter       meter.Reporter
+	Meter       *meter.Reporter
 	Engine      *engine.Engine
 	Jobs        *client.Client
 	Submit      *submit.Service
@@ -145,7 +145,7 @@ func (n *Node) startServices() error {
 	for _, run := range []func(context.Context){
 		n.Engine.Run, n.Entries.Run, n.Repair.Run, n.Collector.Run, n.Checker.Run, n.Pause.Run,
 		n.Submit.EarlyJobs.Resume, n.Batch.Run, n.control.Run, n.Checkpoints.Run, n.jobKeys.Run,
-		n.Registers.Run, n.Cluster.BeginRanking, n.Meter.Meter.Run, n.advertise,
+		n.Registers.Run, n.Cluster.BeginRanking, n.Meter.Meter.Run, n.Meter.Run, n.advertise,
 	} {
 		n.Group.Run(run)
 	}

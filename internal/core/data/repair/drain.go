@@ -97,6 +97,8 @@ type DrainConfig struct {
 	// HandKeys passes the keys of jobs' variables on to other nodes. It returns the jobs that cannot run without this
 	// node nevertheless, or nil.
 	HandKeys func(context.Context) *api.BlockedJobs
+	// HandUsage sends the hours that this node has recorded to other nodes. Without forGood, the node is expected back.
+	HandUsage func(ctx context.Context, forGood bool)
 	// Quiesce waits for incoming copies, and pins legacy content, which other nodes would otherwise
 	// keep only for a time.
 	Quiesce func(context.Context) error
@@ -279,6 +281,7 @@ func (d *drain) run(ctx context.Context) error {
 		return err
 	}
 	d.enter(api.DrainLedger)
+	d.handUsage(ctx)
 	if err := d.readPins(ctx); err != nil { // before they are handed over
 		return err
 	}
@@ -402,6 +405,16 @@ func (d *drain) sendLedgers(ctx context.Context) error {
 		}
 	}
 	return d.awaitAcks(ctx, 0)
+}
+
+// handUsage sends the recorded hours, before the data can use up the time. It leaves most of that for the later phases.
+func (d *drain) handUsage(ctx context.Context) {
+	if d.options.Timeout > 0 {
+		timed, cancel := context.WithTimeout(ctx, d.options.Timeout/8)
+		defer cancel()
+		ctx = timed
+	}
+	d.HandUsage(ctx, !d.options.Last)
 }
 
 // handCheckpoints sends the records of checkpoints, without which no node finds the content that moveData has

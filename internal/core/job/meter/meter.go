@@ -1,5 +1,6 @@
 // Package meter records for how long a node's slots and GPUs have worked for each submitter, and adds that up over
-// the mesh. Each node keeps its own record, apart from the jobs, so the figures outlast those.
+// the mesh. Each node keeps its own record, apart from the jobs, so the figures outlast those. A node that may
+// not return also sends its record to a few storing nodes, so that the figures outlast the node.
 //
 // All methods are safe for concurrent use.
 package meter
@@ -67,19 +68,25 @@ type Meter struct {
 	sync        bool
 	log         *slog.Logger
 	interrupted time.Time
-	changed     chan struct{}
-	saving      sync.Mutex // keeps an older page from replacing a newer one
+	changed     chan struct{} // wakes Run
+	uncopied    chan struct{} // wakes Reporter.Run
+	saving      sync.Mutex    // keeps an older page from replacing a newer one
 
 	mu      sync.Mutex
 	pages   map[int64]*page // by the Unix time of their start; those that this process has changed lately
 	unsaved map[int64]bool
-	worked  time.Duration // in this process, by the clock
-	last    time.Time     // the end of the last use
+	edits   uint64           // counts the changes in this process
+	edited  map[int64]uint64 // the value of edits after each page's last change
+	worked  time.Duration    // in this process, by the clock
+	last    time.Time        // the end of the last use
 }
 
 // Open returns the record in a directory, which need not exist. With sync, what is saved survives a power loss.
 func Open(dir string, sync bool, log *slog.Logger) *Meter {
-	m := &Meter{dir: dir, sync: sync, log: log, changed: make(chan struct{}, 1), pages: map[int64]*page{}, unsaved: map[int64]bool{}}
+	m := &Meter{
+		dir: dir, sync: sync, log: log, changed: make(chan struct{}, 1), uncopied: make(chan struct{}, 1),
+		pages: map[int64]*page{}, unsaved: map[int64]bool{}, edited: map[int64]uint64{},
+	}
 	if days := m.days(); len(days) > 0 {
 		last, _ := m.read(days[len(days)-1]) // Since reports the error
 		m.interrupted = last.Until
@@ -110,10 +117,27 @@ func (m *Meter) Add(submitter peer.ID, slots, gpus float64, from, to time.Time) 
 		p.Hours[at] = add(p.Hours[at], Amount{submitter, slots * part.Seconds(), gpus * part.Seconds()})
 		p.Until = to
 		m.unsaved[hour.Truncate(day).Unix()] = true
+		m.edits++
+		m.edited[hour.Truncate(day).Unix()] = m.edits
 		end = hour
 		left -= part
 	}
 	lifetime.Signal(m.changed)
+	lifetime.Signal(m.uncopied)
+}
+
+// countEdits returns a number that grows with each change.
+func (m *Meter) countEdits() uint64 {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.edits
+}
+
+// editedAfter returns those of some days that have changed since countEdits returned a number.
+func (m *Meter) editedAfter(edits uint64, days []time.Time) []time.Time {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return slices.DeleteFunc(days, func(start time.Time) bool { return m.edited[start.Unix()] <= edits })
 }
 
 // pageOf returns the page of a day, to be changed. The caller holds mu.

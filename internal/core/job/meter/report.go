@@ -14,6 +14,7 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/fanout"
+	"github.com/meshnode/meshnode/internal/base/lifetime"
 	"github.com/meshnode/meshnode/internal/core/net/cluster"
 	"github.com/meshnode/meshnode/internal/core/net/rpc"
 	"github.com/meshnode/meshnode/protocol"
@@ -42,9 +43,11 @@ type response struct {
 }
 
 // Bounded implements protocol.Answer.
-func (r response) Bounded() bool {
+func (r response) Bounded() bool { return areBounded(r.Amounts) }
+
+func areBounded(amounts []Amount) bool {
 	isInvalid := func(a Amount) bool { return !(min(a.CPU, a.GPU) >= 0 && a.CPU+a.GPU < math.MaxInt64) } // also NaN
-	return len(r.Amounts) <= maxSubmitters && !slices.ContainsFunc(r.Amounts, isInvalid)
+	return len(amounts) <= maxSubmitters && !slices.ContainsFunc(amounts, isInvalid)
 }
 
 // Members is the part of mesh.Mesh that a Reporter needs beyond the cluster.
@@ -53,15 +56,30 @@ type Members interface {
 	LastName(peer.ID) string
 }
 
-// Reporter serves this node's record, and adds up those of all nodes. Every field is required.
+// Reporter serves this node's record and its copies of others, and adds up the records of all nodes.
 type Reporter struct {
 	Cluster *cluster.Cluster
 	Members Members
 	Meter   *Meter
+
+	copies copies
+
+	sending    lifetime.Turn      // guards the fields below
+	sent       map[peer.ID]uint64 // the result of Meter.countEdits at each node's last copy
+	finalEdits uint64             // the same at the last final copy
 }
 
-// Register registers the handler of its RPC.
-func (r Reporter) Register() {
+// NewReporter returns a Reporter.
+func NewReporter(c *cluster.Cluster, members Members, m *Meter) *Reporter {
+	return &Reporter{Cluster: c, Members: members, Meter: m, copies: copies{own: m}, sent: map[peer.ID]uint64{}}
+}
+
+// Register registers the handlers of its RPCs.
+func (r *Reporter) Register() {
+	rpc.Handle(r.Cluster.Wire, keepCall, r.keep)
+	rpc.Handle(r.Cluster.Wire, copiesCall, func(_ context.Context, _ peer.ID, q *copiesRequest) (*copiesResponse, error) {
+		return r.copies.since(q), nil
+	})
 	rpc.Handle(r.Cluster.Wire, hoursCall, func(_ context.Context, _ peer.ID, q *request) (*response, error) {
 		amounts, damaged := r.Meter.Since(q.Since)
 		return &response{Amounts: amounts, Damaged: damaged}, nil
@@ -69,7 +87,7 @@ func (r Reporter) Register() {
 }
 
 // Report returns what the nodes of all regions have run since the start of an hour. It fails with api.ErrInput.
-func (r Reporter) Report(ctx context.Context, since time.Time) (api.UsageReport, error) {
+func (r *Reporter) Report(ctx context.Context, since time.Time) (api.UsageReport, error) {
 	if age := time.Since(since); age < 0 || age > KeepFor {
 		return api.UsageReport{}, fmt.Errorf("%w: the start of the period must be within the last %d days", api.ErrInput, KeepFor/day)
 	}
@@ -79,8 +97,9 @@ func (r Reporter) Report(ctx context.Context, since time.Time) (api.UsageReport,
 	members := r.Members.AdmittedSince(since)
 	nameOf := r.names(peers, members)
 
+	copies := r.latestCopies(ctx, since, peers)
 	var mu sync.Mutex
-	fanout.Each(maxAsked, r.workers(since, peers, members), func(_ int, w worker) {
+	fanout.Each(maxAsked, r.workers(since, peers, members, copies), func(_ int, w worker) {
 		amounts, why := r.ask(ctx, w, since)
 		mu.Lock()
 		defer mu.Unlock()
@@ -104,12 +123,18 @@ func (r Reporter) Report(ctx context.Context, since time.Time) (api.UsageReport,
 // worker is a node that may have run tasks.
 type worker struct {
 	id     peer.ID
-	absent string // why it cannot be asked, or ""
+	absent string  // why it cannot be asked, or ""
+	copied *copied // the latest copy of its record, or nil
 }
 
 // workers returns the nodes that may have run tasks since some time.
-func (r Reporter) workers(since time.Time, peers []api.Peer, members []api.Admission) (all []worker) {
+func (r *Reporter) workers(since time.Time, peers []api.Peer, members []api.Admission, copies map[peer.ID]*copied) (all []worker) {
 	absent := map[peer.ID]string{}
+	for id, c := range copies {
+		if len(c.Amounts) > 0 { // even if this node has never heard of it
+			absent[id] = "offline"
+		}
+	}
 	for _, m := range members {
 		switch {
 		case m.Removed == nil:
@@ -131,32 +156,37 @@ func (r Reporter) workers(since time.Time, peers []api.Peer, members []api.Admis
 
 	for id, why := range absent {
 		if roles := r.Cluster.PastRoles(id); len(roles) == 0 || slices.Contains(roles, protocol.RoleWork) {
-			all = append(all, worker{id, why})
+			all = append(all, worker{id, why, copies[id]})
 		}
 	}
 	return all
 }
 
 // ask returns a worker's amounts, and why some or all are missing.
-func (r Reporter) ask(ctx context.Context, w worker, since time.Time) (_ []Amount, why string) {
+func (r *Reporter) ask(ctx context.Context, w worker, since time.Time) (_ []Amount, why string) {
 	if w.absent != "" {
-		return nil, w.absent
+		return w.copied.replace(w.absent)
 	}
 	a, err := rpc.Ask(ctx, r.Cluster.Wire, w.id, hoursCall, &request{Since: since}, rpc.CallWait)
 	if remote := rpc.RemoteError(""); errors.As(err, &remote) {
-		return nil, string(remote)
+		return w.copied.replace(string(remote))
 	}
 	if err != nil {
-		return nil, "did not answer"
+		return w.copied.replace("did not answer")
 	}
-	if len(a.Damaged) > 0 {
-		why = fmt.Sprintf("its record is damaged for %d of the days, such as %s", len(a.Damaged), a.Damaged[0].UTC().Format(time.DateOnly))
+	return a.Amounts, damageText(a.Damaged)
+}
+
+// damageText says which days a record lacks, or is "".
+func damageText(days []time.Time) string {
+	if len(days) == 0 {
+		return ""
 	}
-	return a.Amounts, why
+	return fmt.Sprintf("its record is damaged for %d of the days, such as %s", len(days), days[0].UTC().Format(time.DateOnly))
 }
 
 // names returns a function that returns the last known name of a node, or "".
-func (r Reporter) names(peers []api.Peer, members []api.Admission) func(peer.ID) string {
+func (r *Reporter) names(peers []api.Peer, members []api.Admission) func(peer.ID) string {
 	names := map[peer.ID]string{}
 	for _, m := range members {
 		if m.Removed != nil {
