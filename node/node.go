@@ -7,7 +7,6 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/internal/core"
-	"github.com/meshnode/meshnode/internal/feature/backup"
 	"github.com/meshnode/meshnode/internal/feature/commands/command"
 	"github.com/meshnode/meshnode/internal/feature/doctor/checkup"
 	"github.com/meshnode/meshnode/internal/feature/subprocess"
@@ -31,9 +30,6 @@ type handle = core.Handle
 // ErrInput, and with ErrInUse if another process uses the directory.
 func New(cfg Config) (*Node, error) {
 	if err := cfg.validate(); err != nil {
-		return nil, err
-	}
-	if err := backup.Restore(cfg.Dir); err != nil {
 		return nil, err
 	}
 	n := &Node{cfg: cfg}

@@ -51,6 +51,26 @@ func TestReleasedCallsAndBackup(t *testing.T) {
 	}
 }
 
+// TestReleasedBackupIsUpdated backs the node up to the release's backup, and starts from that.
+func TestReleasedBackupIsUpdated(t *testing.T) {
+	t.Parallel()
+	dir, offset := unpackReleasedStore(t, "f4779dd9.tar.gz")
+	backup := filepath.Join(filepath.Dir(dir), "backup")
+	n, stop := startReleasedStore(t, dir, offset)
+	_, err := n.KV().Put(t.Context(), "added", []byte("later"))
+	must(t, err)
+	_, err = n.Backup(t.Context(), backup, nil)
+	must(t, err)
+	stop()
+
+	n, _ = startReleasedStore(t, backup, offset)
+	if got, err := n.KV().Get(t.Context(), "added"); err != nil || string(got.Value) != "later" {
+		t.Errorf("the new key is %+v, %v", got, err)
+	}
+	checkReleasedTrash(t.Context(), t, n)
+	checkReleasedPeople(t, n)
+}
+
 // checkReleasedCopy runs a node in one of the archive's two directories.
 func checkReleasedCopy(t *testing.T, name string) {
 	original, offset := unpackReleasedStore(t, "f4779dd9.tar.gz")

@@ -42,9 +42,10 @@ func (s *Store) Guard(roots []protocol.CID) (release func()) {
 // imports, whose root is known only at the end. Before Release, the caller must protect the blocks
 // with a lease, a guard or a root in Kept. A Hold is safe for concurrent use.
 type Hold struct {
-	store      *Store
-	blocks     map[digest]struct{} // guarded by usage.mu
-	everything bool                // guarded by usage.mu
+	store       *Store
+	blocks      map[digest]struct{} // guarded by usage.mu
+	everything  bool                // guarded by usage.mu
+	isSuspended bool                // it protects nothing for now; guarded by usage.mu
 
 	files *extent.Owner // those that it reads in place
 }
@@ -121,4 +122,14 @@ func (h *Hold) Release() {
 	for d := range h.blocks {
 		u.remember(d) // the running collection has not seen their new root
 	}
+}
+
+// abandon is like Release for blocks that get no new root, so a running collection need not keep them.
+func (h *Hold) abandon() {
+	u := h.store.usage
+	u.mu.Lock()
+	clear(h.blocks)
+	h.everything = false
+	u.mu.Unlock()
+	h.Release()
 }

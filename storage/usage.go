@@ -205,6 +205,9 @@ func (u *usage) isHeld(d digest) bool {
 // held is like isHeld. The caller holds mu.
 func (u *usage) held(d digest) bool {
 	for h := range u.holds {
+		if h.isSuspended {
+			continue
+		}
 		if _, held := h.blocks[d]; held || h.everything {
 			return true
 		}

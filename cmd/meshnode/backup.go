@@ -19,8 +19,9 @@ func newBackup(a *app) *cobra.Command {
 		use:   "backup DIR",
 		short: "Copy this node to a directory while it runs",
 		details: `The copy has everything that this node had stored when the backup began, including its
-private keys. DIR must be new, empty or an earlier backup of this node. A later backup
-copies only what is new, and drops what the node no longer has.
+private keys, and your own files in its directory. DIR must be new, empty or an earlier
+backup of this node, on any file system. A later backup copies only what is new, and drops
+what the node no longer has.
 
 To restore, copy DIR to the place of the node's directory, and start the node. It stays
 paused until meshnode resume. While it is alone, its open jobs and schedules thus wait.`,

@@ -30,6 +30,9 @@ The exit status is 1 if something is still damaged or missing, or could not be c
 		example: "meshnode check\nmeshnode --dir /mnt/old/.meshnode check --json",
 		json:    true,
 		run: func(x *invocation) error {
+			if diagnose.IsBackup(x.Home) {
+				fmt.Fprintln(x.stderr, "meshnode: this directory is a backup")
+			}
 			show := progress.New(os.Stderr, "checking")
 			done, err := diagnose.CheckStore(x.ctx, x.Home, rate, show.Bytes)
 			show.Close()

@@ -24,12 +24,22 @@ import (
 	"github.com/meshnode/meshnode/internal/core/job/ledger"
 	"github.com/meshnode/meshnode/internal/core/job/pause"
 	"github.com/meshnode/meshnode/internal/core/job/retention"
+	"github.com/meshnode/meshnode/internal/core/net/mesh/datadir"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/scheduler"
 	"github.com/meshnode/meshnode/storage"
 )
 
-func (n *Node) openStore() (err error) {
+func (n *Node) openStore() error {
+	wasBackup, err := datadir.Restore(n.Config.Dir)
+	if err != nil {
+		return err
+	}
+	if wasBackup {
+		n.Config.Logger.Warn("this directory was a backup; the restored node runs nothing until meshnode resume, "+
+			"and the original must stay stopped", "dir", n.Config.Dir)
+	}
+
 	n.Store, err = storage.OpenConfig(storage.Config{Dir: n.Config.Path(StoreDir), Volatile: n.Config.Testing, Quota: n.Config.Quota})
 	if errors.Is(err, storage.ErrInUse) {
 		return fmt.Errorf("%w: %s", api.ErrInUse, n.Config.Dir)

@@ -1,100 +1,151 @@
-// Package backup copies a running node to a directory, from which it can start again.
+// Package backup copies a running node to a directory, from which it can start again; see datadir.Restore.
 //
 // The copy is like the node's directory after a crash at the beginning of the backup, without caches and working files.
 // A later backup to the same place adds what is new, then replaces the database, and at last removes what is gone. If it
-// is interrupted, the earlier backup therefore stays valid, except for the moment of that replacement. A marker says
-// whether the directory is complete, and no node starts from one that is not.
+// is interrupted, the earlier backup therefore stays valid, except for the moment of that replacement. A
+// datadir.Backup says whether the directory is complete, and no node starts from one that is not.
+//
+// The backup's disk needs only files and fsync: no links, modes or times. It may also stop answering. A thread that waits
+// for such a disk can keep its whole process from exiting or restarting, and an open file there delays each child
+// process. So the node never touches that disk. A child process, the writer, does, and asks the node for the blocks.
 package backup
 
 import (
+	"bufio"
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
-	"os"
 	"path/filepath"
+	"slices"
+	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/api"
-	"github.com/meshnode/meshnode/internal/base/disk"
-	"github.com/meshnode/meshnode/internal/core"
-	"github.com/meshnode/meshnode/internal/core/job/pause"
+	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage"
 )
+
+const (
+	// DefaultStall is far longer than a working disk needs for a block.
+	DefaultStall = 10 * time.Second
+	// maxAttempts bounds how often a backup starts over.
+	maxAttempts = 3
+)
+
+// errOutdated means that the node has deleted a block of the snapshot before it was copied.
+var errOutdated = errors.New("the node keeps deleting data before the disk has taken it; check the disk, and back up again")
 
 // Source is a running node.
 type Source struct {
 	Node  peer.ID
 	Dir   string
 	Store *storage.Store
-}
-
-// smallEntries returns what a node needs besides its store. The first two are the command line's.
-func smallEntries() []string {
-	return []string{"config.yaml", "name", core.MeshDir, core.SecretsFile, core.RegistersDir, core.UsageDir}
+	// Stall is how long the store keeps its garbage for a backup that makes no progress. If the store then deletes a
+	// block that the backup lacks, the backup starts over from a new snapshot.
+	Stall time.Duration
 }
 
 // To backs the node up to a directory, which must be new, empty, or an earlier backup of the same node. Progress
-// receives the blocks that are done, and their total.
+// receives the blocks that are done, and their total. To returns soon after ctx is done, even if the disk hangs.
 func (s Source) To(ctx context.Context, dir string, progress api.Progress) (api.BackedUp, error) {
-	t, err := openTarget(s, dir)
-	if err != nil {
+	done := api.BackedUp{Dir: dir}
+	err := errOutdated
+	for attempt := 0; attempt < maxAttempts && errors.Is(err, errOutdated); attempt++ {
+		err = s.Store.Snapshot(ctx, func(snapshot storage.Snapshot) error {
+			return (&session{Source: s, snapshot: snapshot, progress: progress}).run(ctx, &done)
+		})
+	}
+	if errors.Is(err, api.ErrInput) { // it names the directory
 		return api.BackedUp{}, err
 	}
-	defer t.close()
-
-	c := &copier{source: s, target: t, progress: progress}
-	if err := s.Store.Snapshot(ctx, func(snapshot storage.Snapshot) error { return c.copyAll(ctx, snapshot) }); err != nil {
+	if err != nil {
 		return api.BackedUp{}, fmt.Errorf("backing up to %s: %w", dir, err)
 	}
-	return api.BackedUp{Dir: dir, Bytes: c.total.Load(), CopiedBytes: c.copied.Load()}, nil
+	return done, nil
 }
 
-func (c *copier) copyAll(ctx context.Context, snapshot storage.Snapshot) error {
-	if err := c.copyBlocks(ctx, snapshot.Blocks); err != nil {
+// session is the node's side of one attempt.
+type session struct {
+	Source
+	snapshot storage.Snapshot
+	progress api.Progress
+	done     int // blocks
+}
+
+// run lets a writer copy the snapshot to result.Dir, and fills in the sizes.
+func (s *session) run(ctx context.Context, result *api.BackedUp) error {
+	target, err := filepath.Abs(result.Dir)
+	if err != nil {
 		return err
 	}
-	database := c.target.path(core.StoreDir, storage.DatabaseDir)
-	staged := database + ".next"
-	if err := c.stageDatabase(ctx, snapshot.Database, database, staged); err != nil {
+	w, err := startWriter(s.Dir, s.snapshot.Database, target)
+	if err != nil {
+		return fmt.Errorf("starting the process that writes the backup: %w", err)
+	}
+	defer w.dismiss()
+	defer context.AfterFunc(ctx, w.hangUp)()
+
+	outcome, err := s.serve(ctx, w)
+	if ctx.Err() != nil {
+		return context.Cause(ctx)
+	}
+	if err != nil {
 		return err
 	}
-	for _, name := range smallEntries() {
-		if err := c.mirror(filepath.Join(c.source.Dir, name), c.target.path(name)); err != nil {
-			return err
+	result.Bytes = outcome.Bytes
+	result.CopiedBytes = outcome.CopiedBytes
+	return outcome.err()
+}
+
+// serve answers the writer's requests until it reports its outcome.
+func (s *session) serve(ctx context.Context, w *writerProcess) (*outcome, error) {
+	stalled := time.AfterFunc(s.Stall, func() { s.snapshot.Retain(false) })
+	defer stalled.Stop()
+	if err := writeOrder(w.replies, s.Node, s.snapshot.Blocks); err != nil {
+		return nil, w.failure(err)
+	}
+
+	for requests := bufio.NewReader(w.requests); ; {
+		var q request
+		if err := readMessage(requests, &q); err != nil {
+			return nil, w.failure(err)
+		}
+		if q.Outcome != nil {
+			return q.Outcome, nil
+		}
+		stalled.Reset(s.Stall)
+		s.snapshot.Retain(s.done < len(s.snapshot.Blocks))
+
+		data, isLost, err := s.answer(ctx, q)
+		if err != nil {
+			return nil, err
+		}
+		if err := writeReply(w.replies, data, isLost); err != nil {
+			return nil, w.failure(err)
 		}
 	}
-	// The copy's open jobs and schedules may have run since, so they must not run again unasked.
-	if err := pause.RequestIn(c.target.dir); err != nil {
-		return err
-	}
-
-	if err := c.target.replace(database, staged); err != nil {
-		return err
-	}
-	return c.pruneBlocks(ctx, snapshot.Blocks)
 }
 
-// Restore makes a backup into a node's own directory, which no later backup overwrites. It does nothing to any other
-// directory, and fails with api.ErrInput if the backup is incomplete or is being written.
-func Restore(dir string) error {
-	path := filepath.Join(dir, markerFile)
-	if _, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) {
-		return nil
+// answer handles one request, and returns the block that it asks for, if any.
+func (s *session) answer(ctx context.Context, q request) (data []byte, isLost bool, err error) {
+	if q.IsBlockDone {
+		s.done++
+		if s.progress != nil {
+			s.progress(int64(s.done), int64(len(s.snapshot.Blocks)))
+		}
 	}
-	lock, err := lockDir(dir)
-	if err != nil {
-		return err
+	if q.Block == nil {
+		return nil, false, ctx.Err()
 	}
-	defer lock.Close()
 
-	m, err := readMarker(dir)
-	if err != nil {
-		return err
+	block := protocol.CID(q.Block)
+	data, err = s.Store.Get(ctx, block)
+	if !errors.Is(err, storage.ErrNotFound) {
+		return data, false, err
 	}
-	if !m.Complete {
-		return fmt.Errorf("%w: %s is a backup that was interrupted; finish it with meshnode backup, or restore another", api.ErrInput, dir)
+	if slices.Contains(s.Store.Integrity().Lost(), block) {
+		return nil, true, nil
 	}
-	return errors.Join(os.Remove(path), disk.SyncDir(dir))
+	return nil, false, errOutdated
 }

@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -8,42 +9,87 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"sync"
 	"sync/atomic"
 
-	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/disk"
 	"github.com/meshnode/meshnode/internal/base/fanout"
 	"github.com/meshnode/meshnode/internal/core"
+	"github.com/meshnode/meshnode/internal/core/job/pause"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage"
 )
 
-// parallelBlocks is the number of blocks that are written at once. Each waits for the disk.
-const parallelBlocks = 8
+const (
+	// parallelBlocks is the number of blocks that are written at once. Each waits for the disk.
+	parallelBlocks = 8
+	// checkBytes is how much of a file is copied before the writer asks whether the node still wants it.
+	checkBytes = 8 << 20
 
-// copier is the state of one backup.
+	// In the target's store, stagedDir holds the changed files of the database until they replace the old ones, and
+	// temporaryFile holds any other file until it is whole.
+	stagedDir     = storage.DatabaseDir + ".next"
+	temporaryFile = "file.next"
+)
+
+// copier is the state of a writer.
 type copier struct {
-	source        Source
+	node          *client
+	source        string // the node's directory
+	database      string // the snapshot's
 	target        *target
 	total, copied atomic.Int64 // bytes
+}
 
-	mu       sync.Mutex // serializes the calls of progress
-	progress api.Progress
-	done     int64 // blocks
+// run makes dir a backup of the node.
+func (c *copier) run(dir string) error {
+	node, blocks, err := c.node.readOrder()
+	if err != nil {
+		return err
+	}
+	if c.target, err = openTarget(node, c.source, dir); err != nil {
+		return err
+	}
+	defer c.target.close()
+
+	if err := c.copyBlocks(blocks); err != nil {
+		return err
+	}
+	tables, err := c.stageDatabase()
+	if err != nil {
+		return err
+	}
+	others := &mirror{copier: c}
+	if err := others.mirrorAll(); err != nil {
+		return err
+	}
+	// The copy's open jobs and schedules may have run since, so they must not run again unasked.
+	if err := pause.RequestIn(dir); err != nil {
+		return err
+	}
+
+	if err := c.node.check(); err != nil { // otherwise a part of the snapshot may have been deleted before it was listed
+		return err
+	}
+	if err := c.target.commit(tables, others.found); err != nil {
+		return err
+	}
+	if err := c.pruneBlocks(blocks); err != nil {
+		return err
+	}
+	return others.omissions()
 }
 
 // copyBlocks copies the blocks that the target lacks. If the store has lost some of those, it copies the others and fails.
-func (c *copier) copyBlocks(ctx context.Context, blocks []protocol.CID) error {
+func (c *copier) copyBlocks(blocks []protocol.CID) error {
 	var lost atomic.Int64
-	err := fanout.Do(ctx, parallelBlocks, blocks, func(ctx context.Context, block protocol.CID) error {
-		defer c.advance(len(blocks))
-		err := c.copyBlock(ctx, block)
+	err := fanout.Do(context.Background(), parallelBlocks, blocks, func(ctx context.Context, block protocol.CID) error {
+		err := c.copyBlock(block)
 		if errors.Is(err, storage.ErrNotFound) {
 			lost.Add(1)
-			return nil
+		} else if err != nil {
+			return err
 		}
-		return err
+		return cmp.Or(c.node.reportBlock(), ctx.Err())
 	})
 	if err == nil && lost.Load() > 0 {
 		return fmt.Errorf("%d of the node's blocks are damaged or missing; run meshnode check, and back up again", lost.Load())
@@ -51,22 +97,13 @@ func (c *copier) copyBlocks(ctx context.Context, blocks []protocol.CID) error {
 	return err
 }
 
-func (c *copier) advance(total int) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.done++
-	if c.progress != nil {
-		c.progress(c.done, int64(total))
-	}
-}
-
-func (c *copier) copyBlock(ctx context.Context, block protocol.CID) error {
+func (c *copier) copyBlock(block protocol.CID) error {
 	path := c.blockPath(block)
 	if info, err := os.Stat(path); err == nil { // a file gets its name only when it is whole
 		c.total.Add(info.Size())
-		return ctx.Err()
+		return nil
 	}
-	data, err := c.source.Store.Get(ctx, block)
+	data, err := c.node.get(block)
 	if err != nil {
 		return err
 	}
@@ -102,7 +139,7 @@ func makeDir(dir string) error {
 }
 
 // pruneBlocks removes the files of other blocks than these, and those that an interrupted backup has left.
-func (c *copier) pruneBlocks(ctx context.Context, blocks []protocol.CID) error {
+func (c *copier) pruneBlocks(blocks []protocol.CID) error {
 	isKept := make(map[string]bool, len(blocks))
 	for _, block := range blocks {
 		isKept[filepath.Base(storage.BlockPath(block))] = true
@@ -114,102 +151,69 @@ func (c *copier) pruneBlocks(ctx context.Context, blocks []protocol.CID) error {
 			return nil
 		case err != nil:
 			return err
-		case d.IsDir() || isKept[d.Name()]:
-			return ctx.Err()
+		case d.IsDir():
+			return c.node.check()
+		case isKept[d.Name()]:
+			return nil
 		}
 		return os.Remove(path)
 	})
 }
 
-// stageDatabase makes staged a copy of a snapshot's database. It shares the files that the earlier copy has already.
-func (c *copier) stageDatabase(ctx context.Context, snapshot, earlier, staged string) error {
+// stageDatabase copies the files of the snapshot's database that differ from the target's to stagedDir, and returns the
+// names of all. It compares contents, because a restored node gives the same names to other tables.
+func (c *copier) stageDatabase() (names []string, err error) {
+	staged := c.target.path(core.StoreDir, stagedDir)
 	if err := errors.Join(os.RemoveAll(staged), makeDir(staged)); err != nil {
-		return err
+		return nil, err
 	}
-	entries, err := os.ReadDir(snapshot)
-	if err != nil {
-		return err
+	if names, err = namesIn(c.database); err != nil {
+		return nil, err
 	}
-	for _, e := range entries {
-		info, err := e.Info()
+	for _, name := range names {
+		from := filepath.Join(c.database, name)
+		info, err := os.Stat(from)
 		if err != nil {
-			return err
+			return nil, err
 		}
-		from, old, to := filepath.Join(snapshot, e.Name()), filepath.Join(earlier, e.Name()), filepath.Join(staged, e.Name())
-		c.total.Add(info.Size())
-		if isCopyOf(old, info) && os.Link(old, to) == nil {
-			continue
+		if disk.SameContent(from, c.target.path(core.StoreDir, storage.DatabaseDir, name)) {
+			c.total.Add(info.Size())
+			err = c.node.check()
+		} else {
+			err = c.copyFile(from, filepath.Join(staged, name))
 		}
-		c.copied.Add(info.Size())
-		if err := errors.Join(ctx.Err(), copyFile(from, to, info)); err != nil {
-			return err
+		if err != nil {
+			return nil, err
 		}
 	}
-	return disk.SyncDir(staged)
+	return names, nil
 }
 
-func isCopyOf(path string, original fs.FileInfo) bool {
-	info, err := os.Stat(path)
-	return err == nil && info.Size() == original.Size() && info.ModTime().Equal(original.ModTime())
-}
-
-// copyFile creates a durable copy with the time of the original.
-func copyFile(from, to string, original fs.FileInfo) error {
+// copyFile copies a file's content, and flushes it.
+func (c *copier) copyFile(from, to string) error {
 	in, err := os.Open(from)
 	if err != nil {
 		return err
 	}
 	defer in.Close()
-	out, err := os.OpenFile(to, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
-	if err != nil {
-		return err
-	}
-	_, err = io.Copy(out, in)
-	if err := errors.Join(err, out.Sync(), out.Close()); err != nil {
-		return err
-	}
-	return os.Chtimes(to, original.ModTime(), original.ModTime())
-}
-
-// mirror makes to like from, which is a small file or a directory of them. The node replaces each atomically.
-func (c *copier) mirror(from, to string) error {
-	info, err := os.Stat(from)
-	var data []byte
-	switch {
-	case err == nil && info.IsDir():
-		return c.mirrorDir(from, to)
-	case err == nil:
-		data, err = os.ReadFile(from)
-	}
-	if errors.Is(err, fs.ErrNotExist) {
-		return os.RemoveAll(to)
-	}
+	out, err := os.OpenFile(to, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
 	if err != nil {
 		return err
 	}
 
-	if old, err := os.ReadFile(to); err == nil && string(old) == string(data) {
-		c.total.Add(int64(len(data)))
-		return nil
-	}
-	return c.write(to, data)
-}
-
-func (c *copier) mirrorDir(from, to string) error {
-	names := map[string]bool{}
-	for _, dir := range []string{from, to} {
-		entries, err := os.ReadDir(dir)
-		if err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return err
-		}
-		for _, e := range entries {
-			names[e.Name()] = true
+	for err == nil {
+		var n int64
+		n, err = io.CopyN(out, in, checkBytes)
+		c.total.Add(n)
+		c.copied.Add(n)
+		if err == nil {
+			if gone := c.node.check(); gone != nil {
+				return errors.Join(gone, out.Close())
+			}
 		}
 	}
-	for name := range names {
-		if err := c.mirror(filepath.Join(from, name), filepath.Join(to, name)); err != nil {
-			return err
-		}
+	if errors.Is(err, io.EOF) {
+		err = out.Sync()
 	}
-	return nil
+	return errors.Join(err, out.Close())
 }

@@ -1,62 +1,47 @@
 package backup
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
-	"syscall"
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/disk"
+	"github.com/meshnode/meshnode/internal/core"
+	"github.com/meshnode/meshnode/internal/core/net/mesh/datadir"
+	"github.com/meshnode/meshnode/storage"
 )
 
-// markerFile exists in a backup until a node starts from it.
-const markerFile = "backup.json"
-
-// marker is the content of markerFile.
-type marker struct {
-	Node     peer.ID `json:"node"`
-	Complete bool    `json:"complete"`
-}
-
-func readMarker(dir string) (m marker, err error) {
-	text, err := os.ReadFile(filepath.Join(dir, markerFile))
-	if err == nil {
-		err = json.Unmarshal(text, &m)
-	}
-	if err != nil {
-		return marker{}, fmt.Errorf("reading the backup in %s: %w", dir, err)
-	}
-	return m, nil
-}
+// lostAndFound is at the top of many empty disks.
+const lostAndFound = "lost+found"
 
 // target is the locked directory of a backup.
 type target struct {
-	dir  string
-	node peer.ID
-	lock *os.File
+	dir     string
+	earlier datadir.Backup // its description when it was opened
+	lock    *os.File
 }
 
-func openTarget(s Source, dir string) (*target, error) {
-	if isInside(dir, s.Dir) {
+// openTarget prepares dir for a backup of the node whose directory is source.
+func openTarget(node peer.ID, source, dir string) (*target, error) {
+	if isInside(dir, source) {
 		return nil, fmt.Errorf("%w: %s is inside the node's own directory; choose another disk", api.ErrInput, dir)
 	}
 	// A missing parent often means that a disk is not mounted.
 	if err := os.Mkdir(dir, 0o700); err != nil && !errors.Is(err, fs.ErrExist) {
 		return nil, fmt.Errorf("%w: creating the backup: %w", api.ErrInput, err)
 	}
-	lock, err := lockDir(dir)
+	lock, err := datadir.LockBackup(dir)
 	if err != nil {
 		return nil, err
 	}
-	t := &target{dir: dir, node: s.Node, lock: lock}
-	if err := t.claim(); err != nil {
+	t := &target{dir: dir, lock: lock}
+	if err := t.claim(node); err != nil {
 		t.close()
 		return nil, err
 	}
@@ -80,57 +65,72 @@ func isInside(path, dir string) bool {
 	return parent != path && isInside(parent, dir)
 }
 
-func lockDir(dir string) (*os.File, error) {
-	lock, err := disk.Lock(dir, os.O_RDONLY, syscall.LOCK_EX|syscall.LOCK_NB)
-	if errors.Is(err, syscall.EWOULDBLOCK) {
-		return nil, fmt.Errorf("%w: a backup to %s is in progress", api.ErrInput, dir)
-	}
-	return lock, err
-}
-
 // claim checks that the directory is a backup of the node, or makes an empty one into that.
-func (t *target) claim() error {
-	m, err := readMarker(t.dir)
-	if err == nil && m.Node != t.node {
-		return fmt.Errorf("%w: %s is a backup of another node, %s; give each node its own directory", api.ErrInput, t.dir, m.Node)
+func (t *target) claim(node peer.ID) (err error) {
+	t.earlier, err = datadir.ReadBackup(t.dir)
+	if err == nil && t.earlier.Node != node {
+		return fmt.Errorf("%w: %s is a backup of another node, %s; give each node its own directory", api.ErrInput, t.dir, t.earlier.Node)
 	}
 	if !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
 
-	entries, err := os.ReadDir(t.dir)
+	names, err := namesIn(t.dir)
 	if err != nil {
 		return err
 	}
-	if slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return e.Name() != "lost+found" }) {
+	if slices.ContainsFunc(names, func(name string) bool { return name != lostAndFound }) {
 		return fmt.Errorf("%w: %s must be empty, or a backup from which no node has started; choose a new directory", api.ErrInput, t.dir)
 	}
-	return t.mark(false)
+	t.earlier = datadir.Backup{Node: node}
+	return t.earlier.Write(t.dir)
 }
 
-func (t *target) mark(isComplete bool) error {
-	text, err := json.Marshal(marker{Node: t.node, Complete: isComplete})
+// commit replaces the database and the description, which completes the backup. The new database has the files with the
+// given sorted names. Each is in stagedDir, or is in its place already.
+func (t *target) commit(names []string, description datadir.Backup) error {
+	description.Node = t.earlier.Node
+	if err := description.Write(t.dir); err != nil {
+		return err
+	}
+	if err := t.replaceDatabase(names); err != nil {
+		return err
+	}
+	description.Complete = true
+	return description.Write(t.dir)
+}
+
+func (t *target) replaceDatabase(names []string) error {
+	database, staged := t.path(core.StoreDir, storage.DatabaseDir), t.path(core.StoreDir, stagedDir)
+	if err := makeDir(database); err != nil {
+		return err
+	}
+	old, err := namesIn(database)
 	if err != nil {
 		return err
 	}
-	return disk.ReplaceFile(t.path(markerFile), text, true)
-}
+	for _, name := range old {
+		if _, isWanted := slices.BinarySearch(names, name); isWanted {
+			continue
+		}
+		if err := os.RemoveAll(filepath.Join(database, name)); err != nil {
+			return err
+		}
+	}
 
-// replace puts the staged database in the place of the old one, which completes the backup.
-func (t *target) replace(database, staged string) error {
-	if err := t.mark(false); err != nil {
+	changed, err := namesIn(staged)
+	if err != nil {
 		return err
 	}
-	if err := os.RemoveAll(database); err != nil {
-		return err
+	for _, name := range changed {
+		if _, isWanted := slices.BinarySearch(names, name); !isWanted { // such as the ._NAME that macOS keeps on exFAT
+			continue
+		}
+		if err := os.Rename(filepath.Join(staged, name), filepath.Join(database, name)); err != nil {
+			return err
+		}
 	}
-	if err := os.Rename(staged, database); err != nil {
-		return err
-	}
-	if err := disk.SyncDir(filepath.Dir(database)); err != nil {
-		return err
-	}
-	return t.mark(true)
+	return errors.Join(disk.SyncDir(database), os.RemoveAll(staged))
 }
 
 func (t *target) path(elements ...string) string {

@@ -89,6 +89,7 @@ func TestNoHiddenState(t *testing.T) {
 		"internal/feature/tree/fusemount/fusemount_linux.go": true,
 		"internal/feature/sandbox/netns/stage.go":            true,
 		"node/socket/receiver.go":                            true,
+		"internal/feature/backup/process.go":                 true,
 	}
 	for _, s := range sources(t) {
 		if s.isTest() || s.sharedByTests() {

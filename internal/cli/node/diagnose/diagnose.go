@@ -16,6 +16,7 @@ import (
 	"github.com/meshnode/meshnode/internal/cli/node/daemon"
 	"github.com/meshnode/meshnode/internal/cli/ui/advice"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
+	"github.com/meshnode/meshnode/internal/core/net/mesh/datadir"
 	"github.com/meshnode/meshnode/internal/server/localapi"
 	"github.com/meshnode/meshnode/internal/server/localapi/route"
 	"github.com/meshnode/meshnode/node"
@@ -62,12 +63,20 @@ func treeProblem(home config.Home, tree *node.TreeCheck) error {
 	return nil
 }
 
+// IsBackup reports whether the chosen directory is a backup.
+func IsBackup(home config.Home) bool {
+	dir, err := home.Path()
+	return err == nil && datadir.IsBackup(dir)
+}
+
 // RemainingDamage returns an error with a hint if the check left any damage.
 func RemainingDamage(home config.Home, done node.Checked) error {
 	lost := len(done.Damaged) - len(done.Repaired)
 	switch {
 	case len(done.Lost)+lost == 0:
 		return treeProblem(home, done.Tree)
+	case done.Stopped && IsBackup(home):
+		return cause.WithHint(errors.New("this backup has damaged or missing blocks"), "run meshnode backup again on the original node, which replaces them")
 	case done.Stopped:
 		return cause.WithHint(errors.New("this node has damaged or missing blocks"),
 			"start the node so that it fetches them from other nodes, then run: "+home.Command()+" check")

@@ -25,6 +25,7 @@ import (
 	"github.com/meshnode/meshnode/internal/cli/node/config"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/internal/core/net/mesh"
+	"github.com/meshnode/meshnode/internal/core/net/mesh/datadir"
 	"github.com/meshnode/meshnode/internal/frontend/notice"
 	"github.com/meshnode/meshnode/internal/server/localapi"
 	"github.com/meshnode/meshnode/internal/server/localapi/route"
@@ -44,6 +45,9 @@ func PrintError(w io.Writer, home config.Home, err error) {
 	var given *cause.HintError
 	if errors.As(err, &none) { // drop its built-in hint, which lacks --dir
 		text = "no node is running in " + none.Dir
+		if datadir.IsBackup(none.Dir) {
+			text = none.Dir + " is a backup, and no node is running in it"
+		}
 	}
 	fmt.Fprintln(w, "meshnode: "+errorText(errors.New(text), render.IsTerminal(w)))
 	if elsewhere := errors.As(err, &given) && given.Remote; !elsewhere && !strings.Contains(hint, home.Command()) { // add this invocation's --dir
@@ -79,6 +83,8 @@ func nodeHint(home config.Home, err error) string {
 	var none *localapi.NotRunningError
 	var silent *localapi.SilentError
 	switch {
+	case errors.As(err, &none) && datadir.IsBackup(none.Dir): // any other hint would lead to a start there
+		return datadir.RestoreHint
 	case errors.As(err, &given):
 		return given.Hint
 	case errors.As(err, &wrong):

@@ -10,6 +10,7 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/cli/node/config"
+	"github.com/meshnode/meshnode/internal/core/net/mesh/datadir"
 	"github.com/meshnode/meshnode/internal/server/localapi/route"
 )
 
@@ -52,6 +53,21 @@ func TestDrainHintFitsTheObstacle(t *testing.T) {
 		err := Drain(config.Home{}, status, api.ErrNotDrained, api.ErrNotDrained)
 		if hint := Hint(config.Home{}, err); !strings.Contains(hint, want) {
 			t.Errorf("%+v gets the hint %q, want it to contain %q", status, hint, want)
+		}
+	}
+}
+
+func TestNoHintStartsANodeInABackup(t *testing.T) {
+	home := config.Home{Dir: t.TempDir()}
+	if err := (datadir.Backup{Node: "\x00\x03ada", Complete: true}).Write(home.Dir); err != nil {
+		t.Fatal(err)
+	}
+	_, none := home.Dial()
+	for _, err := range []error{none, NoNodeForJob(home, none)} {
+		var out strings.Builder
+		PrintError(&out, home, err)
+		if !strings.Contains(out.String(), home.Dir+" is a backup") || !strings.HasSuffix(out.String(), datadir.RestoreHint+"\n") {
+			t.Errorf("got %q", &out)
 		}
 	}
 }

@@ -34,6 +34,9 @@ type Home struct {
 func Offline(ctx context.Context, h Home, now time.Time) []Finding {
 	last := LoadLastError(h.Dir)
 	process, runs := checkProcess(h, last, now)
+	if datadir.IsBackup(h.Dir) { // the other checks would find the original node on its port
+		return []Finding{process}
+	}
 	system := slices.Concat(storeLimits(h), kernelOnly(last, sandbox.Probe))
 	left, out := mesh.Inspect(h.Mesh, now), []Finding{process}
 	if left.ID == "" && left.KeyErr == nil {
@@ -68,6 +71,9 @@ func checkProcess(h Home, last *LastError, now time.Time) (f Finding, runs bool)
 		return problem("node", Bad, "a node has "+h.Dir+" open but does not answer yet: it is starting, waiting to be admitted, or hung",
 			"check its output (--log-level info shows more); if it hangs, kill its process; "+
 				"a node inside a Go program never answers without package node/socket, so ask another member then"), true
+	}
+	if datadir.IsBackup(h.Dir) {
+		return problem("node", Bad, h.Dir+" is a backup, and no node is running in it", datadir.RestoreHint), false
 	}
 	text := "no node is running in " + h.Dir
 	if last != nil {
