@@ -24,12 +24,22 @@ import (
 	"github.com/meshnode/meshnode/internal/core/job/ledger"
 	"github.com/meshnode/meshnode/internal/core/job/pause"
 	"github.com/meshnode/meshnode/internal/core/job/retention"
+	"github.com/meshnode/meshnode/internal/core/net/mesh/datadir"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/scheduler"
 	"github.com/meshnode/meshnode/storage"
 )
 
-func (n *Node) openStore() (err error) {
+func (n *Node) openStore() error {
+	wasBackup, err := datadir.Restore(n.Config.Dir)
+	if err != nil {
+		return err
+	}
+	if wasBackup {
+		n.Config.Logger.Warn("this directory was a backup; the restored node runs nothing until meshnode resume, "+
+			"and the original must stay stopped", "dir", n.Config.Dir)
+	}
+
 	n.Store, err = storage.OpenConfig(storage.Config{Dir: n.Config.Path(StoreDir), Volatile: n.Config.Testing, Quota: n.Config.Quota})
 	if errors.Is(err, storage.ErrInUse) {
 		return fmt.Errorf("%w: %s", api.ErrInUse, n.Config.Dir)
@@ -159,7 +169,7 @@ func (n *Node) openMaintenance() error {
 	server := replica.NewServer(n.Replicas, n.Engine, n.localShortage, n.Collector.Evict)
 	n.Drainer = repair.NewDrainer(repair.DrainConfig{
 		Loop: n.Repair, Worker: n.Engine, Submitter: n.Submit.EarlyJobs, Leave: n.stop, Registers: n.Registers,
-		Checkpoints: n.Checkpoints, HandKeys: n.jobKeys.HandOver, Processes: n.runningCalls,
+		Checkpoints: n.Checkpoints, HandKeys: n.jobKeys.HandOver, HandUsage: n.Meter.HandOver, Processes: n.runningCalls,
 		Quiesce: func(ctx context.Context) error { return cmp.Or(server.Quiesce(ctx), n.Content.AdoptLegacy(ctx)) },
 	})
 	n.Pause = pause.New(pause.Config{Dir: c.Dir, Worker: n.Engine, Members: n.Mesh, Logger: c.Logger, Busy: c.Busy, Watch: c.WatchBusy})
