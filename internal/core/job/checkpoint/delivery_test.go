@@ -102,3 +102,31 @@ func TestDeliveryFromAnotherRegionIsRepeated(t *testing.T) {
 		}
 	})
 }
+
+func TestFailingReplicationBacksOff(t *testing.T) {
+	clustertest.Run(t, func(t *testing.T) {
+		f := newFixture(t, 2)
+		s := f.services[0]
+		root, err := s.cfg.Store.Add(t.Context(), protocol.CodecRaw, []byte("state"))
+		jobtest.Must(t, err)
+		refused := record{Job: f.work.Job, Task: protocol.Key{Index: 7}, Version: 1, Root: root} // the job has no such task
+		jobtest.Must(t, s.records.put(refused, f.work.Manifest.KeepUntil, delivery{}))
+		var u upkeep
+		fails := func() bool { return s.maintain(t.Context(), f.work.Job, f.work.Manifest.KeepUntil, &u) != nil }
+
+		attempts := 0
+		for range 2 * maxRetry / maintainEvery {
+			if fails() {
+				attempts++
+			}
+			time.Sleep(maintainEvery)
+		}
+		if attempts != 6 { // after 0, 5, 15, 35, 75 and 155 seconds
+			t.Errorf("made %d attempts", attempts)
+		}
+		u.witnesses = u.witnesses[:1]
+		if !fails() {
+			t.Error("a new witness had to wait")
+		}
+	})
+}

@@ -15,9 +15,6 @@ import (
 	"github.com/meshnode/meshnode/protocol"
 )
 
-// gatherRetry is the least pause after the ranks' parts could not be saved.
-const gatherRetry = time.Second
-
 // Gathering saves the checkpoints of one attempt of a script on several nodes. It runs on the first rank's node,
 // and is safe for concurrent use.
 //
@@ -118,6 +115,7 @@ func (g *Gathering) run(ctx context.Context) {
 	}
 
 	var failingSince time.Time
+	var failures retries
 	warned := false
 	for await(ctx, g.ended, g.heard) {
 		began := time.Now()
@@ -125,12 +123,12 @@ func (g *Gathering) run(ctx context.Context) {
 		if !agreed {
 			continue
 		}
-		rest := restFactor * time.Since(began)
+		failures.note(time.Now(), saveRetry, err)
+		rest := max(restFactor*time.Since(began), failures.pause)
 		if err == nil {
 			failingSince = time.Time{}
 		} else {
 			failingSince = cmp.Or(failingSince, began)
-			rest = max(rest, gatherRetry)
 		}
 		atRisk := err != nil && time.Since(failingSince) >= warnAfter
 		if atRisk && !warned && ctx.Err() == nil {

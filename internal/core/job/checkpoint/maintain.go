@@ -3,6 +3,7 @@ package checkpoint
 import (
 	"context"
 	"math/rand/v2"
+	"slices"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
@@ -32,6 +33,9 @@ type upkeep struct {
 	settled bool
 	// wasOver means that the job was over already when state was requested, so nextState has verified the end.
 	wasOver bool
+
+	witnesses []peer.ID // of the last round
+	retries   retries   // of replications to those witnesses
 }
 
 // isOver reports whether a job has ended and cannot reopen. Until then, a node that is out of reach may
@@ -61,7 +65,26 @@ func (s *Service) Run(ctx context.Context) {
 }
 
 // maintain does one round of Run for a job that expires at until.
-func (s *Service) maintain(ctx context.Context, job protocol.CID, until time.Time, u *upkeep) (err error) {
+func (s *Service) maintain(ctx context.Context, job protocol.CID, until time.Time, u *upkeep) error {
+	if err := s.dropUnneeded(ctx, job, until, u); err != nil {
+		return err
+	}
+
+	witnesses := s.witnesses(job, u.state.Region, u.state.Wanted)
+	if !slices.Equal(witnesses, u.witnesses) { // a new one may accept what the others have refused
+		u.witnesses = witnesses
+		u.retries = retries{}
+	}
+	if u.retries.isWaiting(time.Now()) {
+		return nil
+	}
+	err := s.redeliver(ctx, job, u.state, witnesses)
+	u.retries.note(time.Now(), resendRetry, err)
+	return err
+}
+
+// dropUnneeded updates the state of a job, and drops the records that no run or retry needs.
+func (s *Service) dropUnneeded(ctx context.Context, job protocol.CID, until time.Time, u *upkeep) (err error) {
 	all := func(protocol.Key) bool { return true }
 	now := s.cfg.Cluster.Clock.Now()
 	tooLateForRetry := u.wasOver && now.Sub(u.state.Finished) > keepForRetry
@@ -95,11 +118,9 @@ func (s *Service) maintain(ctx context.Context, job protocol.CID, until time.Tim
 		}
 	}
 	if !u.settled && u.state.State.Ended() {
-		if u.settled, err = s.dropSucceeded(ctx, job, u.state); err != nil {
-			return err
-		}
+		u.settled, err = s.dropSucceeded(ctx, job, u.state)
 	}
-	return s.redeliver(ctx, job, u.state)
+	return err
 }
 
 // nextState returns the state of a job, given the last one. It believes a single coordinator, unless that newly shows
@@ -142,8 +163,7 @@ func (s *Service) dropSucceeded(ctx context.Context, job protocol.CID, st protoc
 }
 
 // redeliver replicates the records of a job whose delivery is outdated. It stops at the first failure.
-func (s *Service) redeliver(ctx context.Context, job protocol.CID, st protocol.JobState) error {
-	witnesses := s.witnesses(job, st.Region, st.Wanted)
+func (s *Service) redeliver(ctx context.Context, job protocol.CID, st protocol.JobState, witnesses []peer.ID) error {
 	copies := s.copiesToRestore(st.Region, witnesses, st.Wanted)
 	for _, r := range s.records.of(job) {
 		if !s.isOutdated(s.records.delivery(r), witnesses) {

@@ -1,6 +1,10 @@
 package checkpoint
 
-import "time"
+import (
+	"time"
+
+	"github.com/meshnode/meshnode/internal/base/backoff"
+)
 
 const (
 	// A save that took t costs a rest of restFactor*t, at least minRest, and long enough to stay below maxRate
@@ -11,6 +15,33 @@ const (
 	// followWithin is how soon after a save a change must begin to count as a further part of that checkpoint.
 	followWithin = 10 * time.Second
 )
+
+// maxRetry is the longest pause after failures, each of which may have read or sent the whole checkpoint in vain.
+const maxRetry = 2 * time.Minute
+
+// saveRetry spaces the saves that fail in a row, and resendRetry the replications of a saved checkpoint.
+var (
+	saveRetry   = backoff.Policy{First: time.Second, Max: maxRetry}
+	resendRetry = backoff.Policy{First: maintainEvery, Max: maxRetry}
+)
+
+// retries spaces the attempts that fail in a row. Its zero value allows one at once.
+type retries struct {
+	pause time.Duration
+	due   time.Time
+}
+
+func (r *retries) isWaiting(now time.Time) bool { return now.Before(r.due) }
+
+// note records the result of an attempt that has just ended.
+func (r *retries) note(now time.Time, policy backoff.Policy, err error) {
+	if err == nil {
+		*r = retries{}
+		return
+	}
+	r.pause = policy.Next(r.pause)
+	r.due = now.Add(r.pause)
+}
 
 // pace decides when a run may save again. It is pure, and its zero value allows a save at once.
 //

@@ -1,11 +1,14 @@
 package checkpoint
 
 import (
+	"context"
 	"os"
 	"testing"
 	"time"
 
 	"github.com/meshnode/meshnode/internal/core/job/jobtest"
+	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/storage"
 )
 
 // The sizes in these tests are in seconds at maxRate.
@@ -69,4 +72,24 @@ func TestOnlyACheckpointOfSeveralFilesHasFollowUps(t *testing.T) {
 			s.t.Error("the second file waits")
 		}
 	}, func(*script) {})
+}
+
+func TestFailingSaveBacksOffUntilTheLastOne(t *testing.T) {
+	resume(t, func(s *script) {
+		attempts := 0
+		s.deliver = func(context.Context, protocol.CID) error {
+			attempts++
+			return storage.ErrFull
+		}
+		s.checkpoint("1")
+		for began := time.Now(); time.Since(began) < maxRetry; time.Sleep(maxPoll) {
+			jobtest.Must(s.t, s.observe(s.t.Context(), flushed))
+			_, _ = s.advance(s.t.Context())
+		}
+		if attempts != 7 || !s.retries.isWaiting(time.Now()) { // with pauses of 1 to 64 seconds
+			s.t.Errorf("made %d attempts, and would pause for %v", attempts, s.retries.pause)
+		}
+		s.deliver = s.publish
+		s.terminate()
+	}, func(s *script) { s.want("1", "", false) })
 }

@@ -94,12 +94,14 @@ func (p *publisher) defend(ctx context.Context, resumed bool) {
 		return
 	}
 	var err error
+	var failures retries
 	for {
 		err = p.overtake(ctx, err != nil)
 		if err != nil && ctx.Err() == nil {
 			p.service.cfg.Logger.Debug("failed to publish a checkpoint again", "job", p.work.Job, "error", err)
 		}
-		if !lifetime.Sleep(ctx, maintainEvery) {
+		failures.note(time.Now(), resendRetry, err)
+		if !lifetime.Sleep(ctx, max(maintainEvery, failures.pause)) {
 			return
 		}
 	}

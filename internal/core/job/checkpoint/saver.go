@@ -65,6 +65,7 @@ type saver struct {
 	pending *capture
 	staged  *snapshot
 	pace    pace
+	retries retries // of saves; the last save of a run ignores them
 	opened  map[string]time.Time // when each output was first found open
 	// unsaved is since when the checkpoint has been found to differ from the committed one, or zero.
 	unsaved time.Time
@@ -256,6 +257,7 @@ func (v *saver) advance(ctx context.Context) (committed bool, err error) {
 		err = v.commit(ctx)
 		s.took += time.Since(began)
 		v.pace.charge(time.Now(), s.effort)
+		v.retries.note(time.Now(), saveRetry, err)
 		return err == nil, err
 	case s == nil && c != nil && v.mayStage(c, began):
 		return false, v.stage(ctx)
@@ -267,7 +269,7 @@ func (v *saver) advance(ctx context.Context) (committed bool, err error) {
 func (v *saver) mayStage(c *capture, now time.Time) bool {
 	hasParts := len(c.state) > 1 // a single file is always whole
 	isDue := !v.pace.isResting(now) || hasParts && v.pace.allowsFollowUp(now, v.unsaved)
-	if c.settled.IsZero() || !isDue {
+	if c.settled.IsZero() || !isDue || v.retries.isWaiting(now) {
 		return false
 	}
 	return v.isWanted(c) && len(v.awaited(c)) == 0
@@ -280,6 +282,9 @@ func (v *saver) stage(ctx context.Context) error {
 	if err != nil {
 		s.hold.Release()
 		v.pace.charge(time.Now(), s.effort)
+		if !errors.Is(err, errBusy) { // a busy script may be quiet in a moment
+			v.retries.note(time.Now(), saveRetry, err)
+		}
 		if ctx.Err() == nil { // otherwise Finish tries again
 			v.pending = nil
 		}
