@@ -82,6 +82,10 @@ type Checkpoints interface {
 	// HandOver sends them to the nodes that will be asked for them, and with makeCopies their content too. It
 	// returns the number of jobs for which that has failed, and why.
 	HandOver(ctx context.Context, makeCopies bool) (failed int, why error)
+	// Prune drops the records that no job can use any more, and with them their leases.
+	Prune(ctx context.Context)
+	// IsCheckpoint reports whether a local root is a checkpoint, with or without a record.
+	IsCheckpoint(ctx context.Context, root protocol.CID) bool
 }
 
 // DrainConfig holds the dependencies of a Drainer. Every field is required.
@@ -298,6 +302,9 @@ func (d *drain) run(ctx context.Context) error {
 	d.enter(api.DrainData)
 	if err := d.Quiesce(ctx); err != nil {
 		return err
+	}
+	if !d.options.Last { // a stopping node copies only what has no other holder
+		d.Checkpoints.Prune(ctx)
 	}
 	if err := d.moveData(ctx); err != nil {
 		return err

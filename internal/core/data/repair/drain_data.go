@@ -141,6 +141,7 @@ func (d *drain) inventory(ctx context.Context) ([]*scheduler.Survey, error) {
 	}
 	surveys, cached, err := d.Loop.inventory(ctx, jobs, d.pinned, !d.options.Last)
 	d.cached = cached
+	d.skipDeadCheckpoints(ctx, surveys)
 	surveys = d.withCachedPieces(surveys)
 	if err != nil || d.status.Short == 0 {
 		return surveys, err
@@ -166,6 +167,16 @@ func (d *drain) inventory(ctx context.Context) ([]*scheduler.Survey, error) {
 		}
 	}
 	return surveys, nil
+}
+
+// skipDeadCheckpoints removes the checkpoints that nothing keeps from an inventory. A script leaves one for the collector
+// with each save, and no run can find it without a record.
+func (d *drain) skipDeadCheckpoints(ctx context.Context, surveys []*scheduler.Survey) {
+	for _, s := range surveys {
+		s.Items = slices.DeleteFunc(s.Items, func(item scheduler.Item) bool {
+			return d.cached[item.Root] && d.Checkpoints.IsCheckpoint(ctx, item.Root)
+		})
+	}
 }
 
 // plan returns the placements for the roots that no earlier pass has seen, and adds them to the

@@ -77,6 +77,21 @@ func TestDrainHandsOverCheckpoints(t *testing.T) {
 	})
 }
 
+func TestDrainSkipsDeadCheckpoints(t *testing.T) {
+	clustertest.Run(t, func(t *testing.T) {
+		r := start(t, 2)
+		n := r.nodes[0]
+		dead, live := n.Write("superseded"), n.leased(t, "newest")
+		r.checkpoints.roots = []protocol.CID{dead, live}
+		_, err := n.drainer.Drain(t.Context(), api.DrainOptions{}, nil)
+		must(t, err)
+		ofDead, ofLive := replicatest.Copies(r.nodes[1:], dead), replicatest.Copies(r.nodes[1:], live)
+		if ofDead != 0 || ofLive != 1 || !r.checkpoints.pruned {
+			t.Errorf("made %d copies of the dead one and %d of the live one; pruned: %t", ofDead, ofLive, r.checkpoints.pruned)
+		}
+	})
+}
+
 func TestDrainLastSkipsSafeJobs(t *testing.T) {
 	clustertest.Run(t, func(t *testing.T) {
 		r := start(t, 4)

@@ -57,8 +57,16 @@ func (r *region) HandOver(context.Context) (int, error) { return r.stranded, nil
 
 // checkpoints fails to hand over the records of one job if err is set.
 type checkpoints struct {
-	err   error
-	calls []bool // the arguments of HandOver
+	err    error
+	calls  []bool // the arguments of HandOver
+	roots  []protocol.CID
+	pruned bool
+}
+
+func (c *checkpoints) Prune(context.Context) { c.pruned = true }
+
+func (c *checkpoints) IsCheckpoint(_ context.Context, root protocol.CID) bool {
+	return slices.Contains(c.roots, root)
 }
 
 func (c *checkpoints) HandOver(_ context.Context, makeCopies bool) (int, error) {

@@ -3,11 +3,37 @@ package checkpoint
 import (
 	"context"
 	"fmt"
+	"maps"
+	"slices"
 	"sync"
+	"time"
 
 	"github.com/meshnode/meshnode/internal/base/fanout"
+	"github.com/meshnode/meshnode/internal/core/data/unixfs"
 	"github.com/meshnode/meshnode/protocol"
 )
+
+// pruneWait bounds Prune, because a coordinator that is out of reach must not delay a drain.
+const pruneWait = 5 * time.Second
+
+// Prune drops the records that no run or retry needs, without waiting for Run to notice them. For example, a drain
+// has usually just waited for a script to succeed. The records of a job whose state is unknown stay.
+func (s *Service) Prune(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, pruneWait)
+	defer cancel()
+	deadlines := s.records.deadlines()
+	fanout.Each(maxFetches, slices.Collect(maps.Keys(deadlines)), func(_ int, job protocol.CID) {
+		if err := s.dropUnneeded(ctx, job, deadlines[job], &upkeep{}); err != nil {
+			s.cfg.Logger.Debug("failed to prune checkpoints", "job", job, "error", err)
+		}
+	})
+}
+
+// IsCheckpoint reports whether a local root is the file set of a checkpoint, or of a rank's part of one.
+func (s *Service) IsCheckpoint(ctx context.Context, root protocol.CID) bool {
+	e, err := unixfs.NewFinder(s.cfg.Store, root).Find(ctx, doubtsName)
+	return err == nil && e != nil
+}
 
 // HandOver sends the records of a draining node to the witnesses that remain, without waiting for Run to
 // notice them. With makeCopies, they also fetch the content, which otherwise must be on other nodes already.

@@ -33,3 +33,27 @@ func TestHandOverReachesANewWitness(t *testing.T) {
 		})
 	}
 }
+
+func TestPruneKeepsOnlyWhatAJobCanUse(t *testing.T) {
+	clustertest.Run(t, func(t *testing.T) {
+		f := newFixture(t, 1)
+		s := f.services[0]
+		f.wantRun(0, "", "one")
+		root := s.records.of(f.work.Job)[0].Root
+		if s.Prune(t.Context()); f.leases(0) != 1 {
+			t.Error("dropped the checkpoint of a running job")
+		}
+		f.ended.Store(true)
+		if s.Prune(t.Context()); f.leases(0) != 0 {
+			t.Error("kept the checkpoint of a successful job")
+		}
+
+		directory, err := s.cfg.Store.Add(t.Context(), protocol.CodecDagPB, emptyDir)
+		jobtest.Must(t, err)
+		for c, want := range map[protocol.CID]bool{root: true, directory: false, f.work.Job: false} {
+			if s.IsCheckpoint(t.Context(), c) != want {
+				t.Errorf("IsCheckpoint(%s) is not %t", c, want)
+			}
+		}
+	})
+}

@@ -65,7 +65,7 @@ type saver struct {
 	pending *capture
 	staged  *snapshot
 	pace    pace
-	retries retries // of saves; the last save of a run ignores them
+	retries retries              // of saves; the last save of a run ignores them
 	opened  map[string]time.Time // when each output was first found open
 	// unsaved is since when the checkpoint has been found to differ from the committed one, or zero.
 	unsaved time.Time
