@@ -18,25 +18,30 @@ type Flush = program.Flush
 func (t *Task) Flushes() <-chan struct{} { return t.flushes }
 
 // Flushed answers a Flush, after the handler has written the program's output. Run must not have returned.
-func (t *Task) Flushed(whole bool) { t.emit(frameFlushed, protocol.Encode(whole)) }
+func (t *Task) Flushed(f program.Flushed) {
+	if f.Direct { // a parent of an earlier release ignores this frame
+		t.emit(frameDirect, nil)
+	}
+	t.emit(frameFlushed, protocol.Encode(f.Whole))
+}
 
 // flush implements Flush.
-func (t *running) flush(ctx context.Context) (whole bool, err error) {
+func (t *running) flush(ctx context.Context) (f program.Flushed, err error) {
 	release, err := t.flushing.Take(ctx)
 	if err != nil {
-		return false, err
+		return f, err
 	}
 	defer release()
 	if err := t.askToFlush(); err != nil {
-		return false, err
+		return f, err
 	}
 	select {
-	case whole = <-t.flushed:
-		return whole, nil
+	case f = <-t.flushed:
+		return f, nil
 	case <-t.done:
-		return false, io.EOF
+		return f, io.EOF
 	case <-ctx.Done():
-		return false, ctx.Err()
+		return f, ctx.Err()
 	}
 }
 
@@ -52,10 +57,11 @@ func (t *running) askToFlush() error {
 
 // endFlush handles frameFlushed.
 func (t *running) endFlush(content []byte) {
-	var whole bool
-	_ = protocol.Decode(content, &whole) // a malformed answer promises nothing
+	f := program.Flushed{Direct: t.direct}
+	t.direct = false
+	_ = protocol.Decode(content, &f.Whole) // a malformed answer promises nothing
 	select {
-	case t.flushed <- whole:
+	case t.flushed <- f:
 	default: // a duplicate frame must not block the node
 	}
 }

@@ -46,6 +46,7 @@ const (
 	frameListening frame.Kind = 'a'
 	frameConnect   frame.Kind = 'y'
 	frameFlush     frame.Kind = 'f'
+	frameDirect    frame.Kind = 'D' // may precede frameFlushed; see program.Flushed
 	frameFlushed   frame.Kind = 'd' // whether the output is whole
 	frameHandOver  frame.Kind = 'w' // the time.Duration within which adopt must follow
 	frameKept      frame.Kind = 'q'

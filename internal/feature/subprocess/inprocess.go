@@ -56,7 +56,9 @@ func newTaskInProcess(plan Plan, settings Settings) *Task {
 	stop := make(chan struct{})
 	t := &Task{Settings: settings, returned: make(chan []byte, 1), stop: stop, halt: sync.OnceFunc(func() { close(stop) })}
 	if plan.Flush != nil {
-		*plan.Flush = func(context.Context) (whole bool, err error) { return true, nil } // nothing buffers the output
+		*plan.Flush = func(context.Context) (program.Flushed, error) { // nothing buffers the output
+			return program.Flushed{Whole: true, Direct: true}, nil
+		}
 	}
 
 	var event []byte

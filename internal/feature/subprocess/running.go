@@ -13,6 +13,7 @@ import (
 	"github.com/meshnode/meshnode/internal/base/lifetime"
 	"github.com/meshnode/meshnode/internal/base/stream"
 	"github.com/meshnode/meshnode/internal/core/task/handover"
+	"github.com/meshnode/meshnode/internal/core/task/program"
 	"github.com/meshnode/meshnode/internal/core/task/redact"
 	"github.com/meshnode/meshnode/internal/core/task/resource"
 	"github.com/meshnode/meshnode/protocol"
@@ -43,11 +44,12 @@ type running struct {
 	keeping keeping
 	// flushing is held until a flush has its answer, which must not go to the node's next process.
 	flushing lifetime.Turn
+	direct   bool // frameDirect has arrived since the last frameFlushed
 
-	started chan struct{} // closed when the program starts
-	done    chan struct{} // closed when the child has sent its last frame
-	credits chan struct{} // one token per input frame that may be sent
-	flushed chan bool     // receives the answer to a flush
+	started chan struct{}        // closed when the program starts
+	done    chan struct{}        // closed when the child has sent its last frame
+	credits chan struct{}        // one token per input frame that may be sent
+	flushed chan program.Flushed // receives the answer to a flush
 
 	stopOnce  sync.Once
 	stopped   chan struct{} // closed by stop
@@ -67,7 +69,7 @@ type running struct {
 func newRunning(c *child, r Run, plan Plan, closing <-chan struct{}) *running {
 	t := &running{run: r, plan: plan, child: c, closing: closing, log: stream.NewHeadTail(r.Limits.Log),
 		started: make(chan struct{}), done: make(chan struct{}), stopped: make(chan struct{}),
-		credits: make(chan struct{}, window), flushed: make(chan bool, 1)}
+		credits: make(chan struct{}, window), flushed: make(chan program.Flushed, 1)}
 	t.memory = r.Share.Limit(r.Limits, plan.isModule())
 	t.stderr = redact.NewWriter(t.logWriter(), r.Redact)
 	for range window {
@@ -293,6 +295,8 @@ func (t *running) listen() {
 			if t.keep() {
 				return
 			}
+		case frameDirect:
+			t.direct = true
 		case frameFlushed:
 			t.endFlush(content)
 		case frameResult:

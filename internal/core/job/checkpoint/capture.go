@@ -33,13 +33,26 @@ type capture struct {
 	at      time.Time
 	settled time.Time // when the checkpoint was found to be complete; zero until then
 
-	// The script's pipe is flushed for the capture. Output that passes through another of its processes, such as
-	// tee, may still arrive later.
+	// The script's pipe is flushed for the capture. Unless its output is direct, some may still arrive later, because it
+	// passes through another process, such as tee.
+	direct       bool
 	stdoutBefore int64 // its length after the flush
-	stdout       int64 // when the checkpoint had settled
-	stdoutAfter  int64 // a while later
+	stdout       int64 // the length that is saved: the same if direct, or else as of settled
+	stdoutAfter  int64 // a while later; see watchStdout
+	stdoutFinal  bool  // stdoutAfter no longer changes
 	stdoutAhead  bool  // some of it arrived well after the checkpoint was written
 	stdoutLacks  bool  // the flush has withheld some
+}
+
+// watchStdout notes the length of the standard output while growth casts doubt on the capture. Direct output that
+// follows a pause belongs to the script's next step. Without a pause, that step may have begun before the capture.
+func (c *capture) watchStdout(size int64, now time.Time) {
+	isConfirmed := !c.settled.IsZero() && now.Sub(c.settled) >= confirmAfter
+	if c.stdoutFinal || isConfirmed {
+		return
+	}
+	c.stdoutAfter = size
+	c.stdoutFinal = c.direct && now.Sub(c.at) >= quietFile
 }
 
 // output is a file that the script returns.

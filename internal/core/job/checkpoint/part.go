@@ -128,7 +128,6 @@ func (p *Part) serve(ctx context.Context, change uint64) error {
 			p.refuse()
 			return err
 		}
-		p.pending.stdout = p.pending.stdoutBefore
 	}
 	p.requested = change
 	if err = p.stage(ctx); err != nil {

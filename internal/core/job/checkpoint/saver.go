@@ -149,8 +149,8 @@ func (v *saver) isResting() bool { return v.stored != nil && v.pace.isResting(ti
 // observe captures a new checkpoint, or checks whether the pending one has settled.
 func (v *saver) observe(ctx context.Context, flush program.Flush) error {
 	for _, c := range []*capture{v.pending, v.stagedCapture()} {
-		if c != nil && (c.settled.IsZero() || time.Since(c.settled) < confirmAfter) {
-			c.stdoutAfter = v.spool.size()
+		if c != nil {
+			c.watchStdout(v.spool.size(), time.Now())
 		}
 	}
 	state, temporary, err := v.dir.state()
@@ -182,7 +182,9 @@ func (v *saver) observe(ctx context.Context, flush program.Flush) error {
 		v.pending, err = v.capture(ctx, flush, state, temporary)
 	case c.settled.IsZero():
 		err = v.dir.settle(c)
-		c.stdout = v.spool.size()
+		if !c.direct {
+			c.stdout = v.spool.size()
+		}
 	}
 	return err
 }
@@ -200,22 +202,24 @@ func (v *saver) capture(ctx context.Context, flush program.Flush, state listing,
 		return nil, err
 	}
 
-	whole, err := flush(ctx)
+	arrived, err := flush(ctx)
 	if err != nil {
 		return nil, err
 	}
 	c.stdoutBefore = v.spool.size()
+	c.stdout = c.stdoutBefore
 	if v.seenStdout == nil {
 		v.seenStdout = new(c.stdoutBefore)
 	}
 	hasGrownSince := c.stdoutBefore > *v.seenStdout // a checkpoint is captured again if it could not be saved
 	c.stdoutAhead = hasGrownSince || v.spool.wroteAfter(state.changed().Add(quietFile))
-	c.stdoutLacks = !whole
+	c.stdoutLacks = !arrived.Whole
+	c.direct = arrived.Direct
 	return c, nil
 }
 
 // flushed is the program.Flush of a script that has exited, whose output has all arrived.
-func flushed(context.Context) (whole bool, err error) { return true, nil }
+func flushed(context.Context) (program.Flushed, error) { return program.Flushed{Whole: true}, nil }
 
 func (v *saver) stagedCapture() *capture {
 	if v.staged == nil {
@@ -388,7 +392,6 @@ func (v *saver) saveLast(ctx context.Context, terminated bool, exit workspace.Sc
 	}
 	err := v.observe(ctx, flushed)
 	if c := v.pending; c != nil {
-		c.stdout = max(c.stdout, c.stdoutBefore)
 		writtenByScript := exitedByItself || exit.Intact && c.state.changed().After(exit.Since)
 		settledInTime := c == settled
 		if writtenByScript || writtenByHandler || settledInTime && v.isWanted(c) {

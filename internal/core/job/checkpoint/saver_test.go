@@ -101,9 +101,9 @@ func TestCheckpointWaitsForOutputThatIsUnderWay(t *testing.T) {
 			}
 			arrive = sync.OnceFunc(arrive)
 			s.checkpoint("1")
-			jobtest.Must(s.t, s.lookWith(func(context.Context) (bool, error) {
+			jobtest.Must(s.t, s.lookWith(func(ctx context.Context) (program.Flushed, error) {
 				arrive()
-				return true, nil
+				return flushed(ctx)
 			}))
 			s.terminate()
 		}, func(s *script) {
@@ -115,11 +115,47 @@ func TestCheckpointWaitsForOutputThatIsUnderWay(t *testing.T) {
 	}
 }
 
+func TestOutputSoonAfterTheCheckpoint(t *testing.T) {
+	for name, c := range map[string]struct {
+		direct bool
+		after  time.Duration
+		warns  bool
+	}{
+		"the next step":   {direct: true, after: 2 * quietFile},
+		"without a pause": {direct: true, after: minPoll, warns: true},
+		"through tee":     {after: confirmAfter / 2, warns: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			resume(t, func(s *script) {
+				flush := func(context.Context) (program.Flushed, error) {
+					return program.Flushed{Whole: true, Direct: c.direct}, nil
+				}
+				s.row("1")
+				s.checkpoint("1")
+				for elapsed := time.Duration(0); elapsed < 2*quietUnknown; elapsed += minPoll {
+					if elapsed == c.after {
+						s.row("2")
+					}
+					jobtest.Must(s.t, s.observe(s.t.Context(), flush))
+					time.Sleep(minPoll)
+				}
+				s.terminate()
+			}, func(s *script) {
+				if c.direct {
+					s.want("1", "1", c.warns)
+				} else if len(s.warnings) == 0 {
+					s.t.Error("did not warn")
+				}
+			})
+		})
+	}
+}
+
 func TestWithheldOutputIsReported(t *testing.T) {
 	resume(t, func(s *script) {
 		s.row("1")
 		s.checkpoint("1")
-		jobtest.Must(s.t, s.lookWith(func(context.Context) (bool, error) { return false, nil }))
+		jobtest.Must(s.t, s.lookWith(func(context.Context) (program.Flushed, error) { return program.Flushed{}, nil }))
 		s.terminate()
 	}, func(s *script) { s.want("1", "1", true) })
 }

@@ -37,9 +37,16 @@ func WithDefaults(l protocol.Limits) protocol.Limits {
 	return l
 }
 
-// Flush waits until the run's writers have received what its program had printed before the call. It reports whether
-// that output is whole, which it is not if the handler has withheld some.
+// Flush waits until the run's writers have received what its program had printed before the call.
 //
 // Calls must not overlap, and none may follow an error. A program that has exited does not answer, so a call then
 // fails when ctx or the run ends.
-type Flush func(ctx context.Context) (whole bool, err error)
+type Flush func(ctx context.Context) (Flushed, error)
+
+// Flushed describes the output that has arrived by the end of a Flush.
+type Flushed struct {
+	Whole bool // the handler has withheld none of it
+	// Direct means that no process of the program passes on another's output, as tee does. All output that
+	// arrives later was then printed later. It is false if the system cannot tell.
+	Direct bool
+}

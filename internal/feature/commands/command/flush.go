@@ -1,10 +1,15 @@
 package command
 
 import (
+	"errors"
+	"io/fs"
 	"os"
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/meshnode/meshnode/internal/base/proc"
+	"github.com/meshnode/meshnode/internal/core/task/program"
 )
 
 // The node saves a script's output with each checkpoint, and first has the child empty the script's pipes; see
@@ -41,11 +46,34 @@ func (h *handler) serveFlushes(c *process) {
 			return
 		case <-c.t.Flushes():
 		}
+		direct := c.printsDirectly() // first, so that the pipe has the output of a relay that has just exited
 		for i := range c.outs {
 			h.emptyPipe(c, i)
 		}
-		c.t.Flushed(c.withholds == nil || !c.withholds())
+		c.t.Flushed(program.Flushed{Whole: c.withholds == nil || !c.withholds(), Direct: direct})
 	}
+}
+
+// printsDirectly reports whether every process has the script's own pipe as its standard output, or discards that. Any
+// other pipe, terminal or file may lead to a process such as tee, which prints it later.
+func (c *process) printsDirectly() bool {
+	own, err := c.outs[0].Stat()
+	if err != nil || c.terminal {
+		return false
+	}
+	discard, _ := os.Stat(os.DevNull) // nil equals no file
+	direct := false                   // without /proc, no process is found
+	for _, p := range descendants() {
+		out, err := os.Stat(proc.Path(p.PID, "fd/1"))
+		switch {
+		case errors.Is(err, fs.ErrNotExist), os.SameFile(out, discard): // it has exited, or prints nothing
+		case os.SameFile(out, own):
+			direct = true
+		default:
+			return false
+		}
+	}
+	return direct
 }
 
 // emptyPipe copies at least what c.outs[i] holds now.

@@ -80,6 +80,23 @@ func (s *runningScript) await(name string) {
 	})
 }
 
+func TestFlushTellsWhetherOutputIsRelayed(t *testing.T) {
+	t.Parallel()
+	const work = `{ : >$SHARED/ready; sleep 1000; }`
+	for text, want := range map[string]bool{
+		work:                              true,
+		"sleep 1000 >/dev/null & " + work: true,
+		work + " | cat":                   false,
+		work + " >log":                    false,
+	} {
+		s := launchScript(t, shellcmd.Command{Command: text})
+		if flushed, err := s.start.Flush(t.Context()); err != nil || flushed.Direct != want {
+			t.Errorf("for %s, the flush returned %+v, %v", text, flushed, err)
+		}
+		s.stop()
+	}
+}
+
 func TestFlushWaitsForWhatAScriptHasPrinted(t *testing.T) {
 	t.Parallel()
 	const text = `: >$SHARED/ready; until [ -e $SHARED/go ]; do sleep 0.01; done; %s; : >$SHARED/printed; sleep 1000`
@@ -99,9 +116,9 @@ func TestFlushWaitsForWhatAScriptHasPrinted(t *testing.T) {
 		s.await("printed")
 		go syscall.Kill(s.child, syscall.SIGCONT)
 
-		whole, err := s.start.Flush(t.Context())
-		if got := s.printed.Load(); err != nil || got != c.arrives || whole != c.whole {
-			t.Errorf("after %s, the flush returned %v, %v with %d bytes; want %v with %d", c.print, whole, err, got, c.whole, c.arrives)
+		flushed, err := s.start.Flush(t.Context())
+		if got := s.printed.Load(); err != nil || got != c.arrives || flushed.Whole != c.whole {
+			t.Errorf("after %s, the flush returned %v, %v with %d bytes; want %v with %d", c.print, flushed.Whole, err, got, c.whole, c.arrives)
 		}
 		s.stop()
 		<-s.done
