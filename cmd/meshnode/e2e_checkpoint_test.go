@@ -37,6 +37,18 @@ for step in 1 2; do
 done
 exit 1`
 
+// rowsScript makes a row on each rank, and fails after a checkpoint, which the ranks in $1 write.
+const rowsScript = `row() { echo $1$NODE_RANK; echo $1 >>rows$NODE_RANK; }
+if [ -e "$MESHNODE_CHECKPOINT" ]; then row late; exit; fi
+row early
+: >"$2.$NODE_RANK"
+until [ -e "$2.0" ] && [ -e "$2.1" ]; do sleep 0.05; done
+sleep 1 # no output changes around the save
+case $1 in *$NODE_RANK*) echo saved >"$MESHNODE_CHECKPOINT"; esac
+until [ -e "$2" ]; do sleep 0.05; done
+row again
+exit 1`
+
 func TestCheckpointDirectory(t *testing.T) {
 	m := newMachine(t)
 	a := m.start("a", "--allow-exec")
@@ -109,6 +121,40 @@ func TestCheckpointDirectory(t *testing.T) {
 		a.expect(dir, 1, "has no checkpoint", "job", "result", "plain", "--checkpoint", "--files", ".")
 		a.expect(dir, 1, "starting over", "job", "retry", "--wait", "plain")
 	})
+
+	t.Run("output of the next step", func(t *testing.T) {
+		const script = `if [ -e "$MESHNODE_CHECKPOINT" ]; then echo 2; exit; fi; echo 1; sleep 0.2
+: >"$MESHNODE_CHECKPOINT"; sleep 0.35; echo 2; sleep 1; exit 1`
+		dir := t.TempDir()
+		job := a.expect(dir, 0, "", "submit", "--retries", "2", "--", script)
+		a.expect(dir, 0, "", "job", "wait", job)
+		if out, messages, _ := a.run("job", "result", job); out != "1\n2\n" || strings.Contains(messages, "warning") {
+			t.Errorf("printed %q with %q", out, messages)
+		}
+	})
+
+	for name, writers := range map[string]string{"outputs of ranks that save": "01", "outputs of a rank that follows": "0"} {
+		t.Run(name, func(t *testing.T) {
+			if !strings.Contains(a.must("peer", "ls", "--json"), protocol.LabelRankNetwork) {
+				needs.NotRun(t, "ranks cannot have a private network here")
+			}
+			dir := t.TempDir()
+			gate := filepath.Join(t.TempDir(), "gate")
+			write(t, filepath.Join(dir, "rows.sh"), rowsScript)
+			job := a.expect(dir, 0, "", "submit", "--nodes", "2", "--retries", "2", "--return", "rows*", "rows.sh", writers, gate)
+			eventually(t, "the checkpoint is saved", func() bool {
+				return strings.Contains(a.must("job", "logs", job), "saved the first checkpoint")
+			})
+			write(t, gate, "")
+			a.expect(dir, 0, "", "job", "wait", job)
+			out, messages, _ := a.run("job", "result", job, "--files", filepath.Join(dir, "out"))
+			if out != "early0\nlate0\nearly1\nlate1\n" || strings.Contains(messages, "resumed") {
+				t.Errorf("printed %q with %q", out, messages)
+			}
+			wantContent(t, filepath.Join(dir, "out", "rows0"), "early\nlate\n")
+			wantContent(t, filepath.Join(dir, "out", "rows1"), "early\nlate\n")
+		})
+	}
 
 	t.Run("ranks", func(t *testing.T) {
 		if !strings.Contains(a.must("peer", "ls", "--json"), protocol.LabelRankNetwork) {

@@ -104,9 +104,10 @@ func wasStopped(m *member) bool { return m.ending != nil && m.ending.Stopped }
 
 // supervise returns when every member has ended.
 func (a *attempt) supervise(ctx context.Context) {
+	gathers := a.parts != nil
 	for _, m := range a.members {
 		go m.collect() // its last event ends it
-		t := table{Try: a.tries, Rank: m.rank, Nodes: a.nodes, Checkpoint: a.checkpoint, Parts: a.parts != nil}
+		t := table{Try: a.tries, Rank: m.rank, Nodes: a.nodes, Checkpoint: a.checkpoint, Parts: gathers, Outputs: gathers}
 		m.link.send(frameBegin, protocol.Encode(t))
 	}
 	canceled := ctx.Done()

@@ -3,6 +3,8 @@ package ranks
 import (
 	"cmp"
 	"context"
+	"fmt"
+	"io"
 	"slices"
 
 	"github.com/meshnode/meshnode/internal/core/job/checkpoint"
@@ -48,22 +50,33 @@ func (m *member) hearPart(payload []byte) error {
 	return nil
 }
 
+// hasOutputs reports whether the rank has resumed with its earlier outputs.
+func (m *member) hasOutputs() bool { return m.parts != nil && m.parts.HasOutputs(m.rank) }
+
 func (m *member) leaveParts() {
 	if m.parts != nil {
 		m.parts.Leave(m.rank)
 	}
 }
 
-// connectPart lets a rank other than the first report its part to a leader that gathers them.
-func (r *rank) connectPart(saver task.Checkpointer) {
+// connectPart lets a rank other than the first report its part to a leader that gathers them, and sends the standard
+// output that it has restored. It returns the writer that takes the place of report.
+func (r *rank) connectPart(saver task.Checkpointer, report io.Writer) (io.Writer, error) {
 	part, isPart := saver.(*checkpoint.Part)
 	if !isPart || !r.table.Parts || r.table.Rank == 0 {
-		return
+		return report, nil
 	}
 	r.mu.Lock()
 	r.part = part
 	r.mu.Unlock()
-	part.Connect(func(report checkpoint.Report) { r.seat.link.send(framePart, protocol.Encode(report)) })
+	part.Connect(func(state checkpoint.Report) { r.seat.link.send(framePart, protocol.Encode(state)) })
+	if !part.HasOutputs() {
+		return report, nil
+	}
+	if _, err := io.Copy(frameWriter{r.seat.link, frameEarlier}, part.Restored()); err != nil {
+		return nil, fmt.Errorf("sending the output from before the checkpoint: %w", err)
+	}
+	return io.MultiWriter(shellcmd.StdoutCopy(part), report), nil
 }
 
 func (r *rank) askPart(payload []byte) error {

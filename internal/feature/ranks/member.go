@@ -90,6 +90,9 @@ func (m *member) handleFrame() error {
 		return err
 	case kind == frameReport:
 		m.unread = payload
+	case kind == frameEarlier && !m.ready: // the logs of earlier attempts have its lines
+		_, m.unsaved = m.output.held.Write(payload)
+		return m.unsaved
 	case kind == frameNote:
 		m.output.warn(string(payload))
 	case kind == framePart && m.parts != nil:

@@ -101,7 +101,7 @@ func newMesh(t *testing.T, script string) *mesh {
 		n.held, n.vacate = context.WithCancelCause(t.Context())
 		n.Service = New(Config{
 			Peers: n, Seats: n, Access: sshserver.NewServer(func(peer.ID) bool { return true }, &people.Directory{}), Run: n.run,
-			Borrow: func(root protocol.CID, _ int) task.Checkpoints { n.borrowed = root; return nil },
+			Borrow: func(root protocol.CID, _ int, _ bool) task.Checkpoints { n.borrowed = root; return nil },
 			Join:   func(context.Context, ranknet.Config) (Network, error) { return noNetwork{}, nil },
 			Dir:    t.TempDir(), Logger: slog.New(slog.DiscardHandler),
 		})

@@ -164,7 +164,7 @@ func (a *attempt) fileWarnings(files *mergedFiles) (warnings []string) {
 	mayHaveOutput := !a.work.Manifest.Ranks.FirstOnly || len(a.command.Returns) > 0
 	var resumed, cutOff []int
 	for _, m := range a.members {
-		if a.checkpoint.Defined() && m.rank > 0 && mayHaveOutput {
+		if a.checkpoint.Defined() && m.rank > 0 && mayHaveOutput && !m.hasOutputs() {
 			resumed = append(resumed, m.rank)
 		}
 		if m.started && m.outcome == nil {
@@ -172,14 +172,21 @@ func (a *attempt) fileWarnings(files *mergedFiles) (warnings []string) {
 		}
 	}
 	if len(resumed) > 0 {
-		warnings = append(warnings, "the script resumed from a checkpoint, which has only the first rank's outputs, "+
-			"so the standard output and the files of "+namedRanks(resumed)+" from before it are missing, except for the checkpoint; "+
-			"let the first rank write the results, or write them to a --mount with :rw")
+		warnings = append(warnings, "the script resumed from a checkpoint, but the standard output and the files of "+
+			namedRanks(resumed)+" from before it are missing, except for the checkpoint; "+a.keepingHint())
 	}
 	if len(cutOff) > 0 {
 		warnings = append(warnings, "the files of "+namedRanks(cutOff)+" are lost")
 	}
 	return warnings
+}
+
+// keepingHint says how ranks can keep their outputs across a restart.
+func (a *attempt) keepingHint() string {
+	if a.work.Manifest.Ranks.FirstOnly {
+		return "save checkpoints between steps, or write the results to a --mount with :rw"
+	}
+	return "upgrade all nodes, or write the results to a --mount with :rw"
 }
 
 // rankWarnings returns the warnings of the ranks and of their nodes, each only once.

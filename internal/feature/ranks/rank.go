@@ -93,7 +93,9 @@ func (r *rank) Run(ctx context.Context, p scriptrun.Prepared) (none subprocess.R
 	if err != nil {
 		return none, err
 	}
-	r.connectPart(p.Saver)
+	if run.Out, err = r.connectPart(p.Saver, run.Out); err != nil {
+		return none, err
+	}
 	r.seat.link.send(frameReady, nil)
 	if !lifetime.Await(ctx, r.mayStart) {
 		return none, ctx.Err()
@@ -121,9 +123,9 @@ func (r *rank) prepare(run subprocess.Run) (subprocess.Run, error) {
 	script.Dropped = r.keepsFiles
 	batch.Script = &script
 	if r.table.Rank == 0 {
-		run.Out = io.MultiWriter(run.Out, reportWriter{r.seat.link})
+		run.Out = io.MultiWriter(run.Out, frameWriter{r.seat.link, frameReport})
 	} else {
-		run.Out = reportWriter{r.seat.link}
+		run.Out = frameWriter{r.seat.link, frameReport}
 		batch.Leftovers = command.Leftovers{} // they can be fetched only from the node that signs the receipt
 	}
 	if r.table.Rank > 0 && r.seat.work.Manifest.Ranks.FirstOnly {

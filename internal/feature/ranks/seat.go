@@ -81,7 +81,7 @@ func isNodeName(text string) bool {
 // runTask runs a rank like any script. Its output goes to the leader, so the task itself has none.
 func (st *seat) runTask(ctx context.Context, r *rank) error {
 	w := st.work
-	ctx = scriptrun.WithRank(ctx, r, st.Borrow(r.table.Checkpoint, r.table.Rank))
+	ctx = scriptrun.WithRank(ctx, r, st.Borrow(r.table.Checkpoint, r.table.Rank, r.table.Outputs))
 	ctx = scriptrun.WithAccess(ctx, st.Access.AttachRank(w.Job, w.Manifest, w.Task, r.table.Rank))
 	w.LiveOutput = shellcmd.NewLiveParser(shellcmd.LiveSink{Note: func(line string) { st.link.send(frameNote, []byte(line)) }})
 	_, err := st.Run(ctx, w)

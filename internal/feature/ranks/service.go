@@ -48,7 +48,7 @@ type Config struct {
 	Seats  Seats
 	Access Access
 	Run    func(context.Context, task.Work) (task.Output, error) // task.Runner.Run
-	Borrow func(checkpoint protocol.CID, rank int) task.Checkpoints
+	Borrow func(checkpoint protocol.CID, rank int, outputs bool) task.Checkpoints
 	Join   func(context.Context, ranknet.Config) (Network, error)
 	// Dir is an absolute directory without links, for the ranks' own directories and for scratch files.
 	Dir    string

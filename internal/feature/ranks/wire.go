@@ -37,6 +37,7 @@ const (
 	frameReady   frame.Kind = 'R' // the rank has its files and its network
 	frameStarted frame.Kind = 'T' // it can be entered
 	frameReport  frame.Kind = 'D' // the next bytes of its report
+	frameEarlier frame.Kind = 'O' // the next bytes of its restored standard output; before frameReady
 	frameNote    frame.Kind = 'N' // a warning for the user
 	framePart    frame.Kind = 'P' // checkpoint.Report, if table.Parts is set; the first precedes frameReady
 	frameDone    frame.Kind = 'Z' // ending: the last frame of an attempt, except for frameAge
@@ -60,6 +61,7 @@ type table struct {
 	Nodes      []peer.ID    `cbor:"3,keyasint"`           // by rank
 	Checkpoint protocol.CID `cbor:"4,keyasint,omitzero"`  // the one that the first rank has restored
 	Parts      bool         `cbor:"5,keyasint,omitempty"` // the leader accepts framePart
+	Outputs    bool         `cbor:"6,keyasint,omitempty"` // it also accepts frameEarlier, and parts with outputs
 }
 
 // attemptName returns a name that no other attempt has.
@@ -115,12 +117,15 @@ func (l *link) abort() {
 	}
 }
 
-// reportWriter sends a rank's report.
-type reportWriter struct{ *link }
+// frameWriter sends a stream in frames of one kind.
+type frameWriter struct {
+	*link
+	kind frame.Kind
+}
 
-func (w reportWriter) Write(p []byte) (int, error) {
+func (w frameWriter) Write(p []byte) (int, error) {
 	for sent := 0; sent < len(p); sent += maxFrame {
-		if err := w.out.Send(frameReport, p[sent:min(len(p), sent+maxFrame)]); err != nil {
+		if err := w.out.Send(w.kind, p[sent:min(len(p), sent+maxFrame)]); err != nil {
 			return sent, err
 		}
 	}

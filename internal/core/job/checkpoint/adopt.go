@@ -21,8 +21,8 @@ func (v *saver) describe() handover.Checkpoint {
 		Version: p.version, Base: p.base,
 		LastRoot: p.last.Root, LastVersion: p.last.Version, LastRun: p.last.Run, LastBase: p.last.Base,
 	}
-	c.Doubts = []byte(strings.Join(v.base.doubts, "\x00"))
-	c.Omitted = []byte(strings.Join(v.base.omitted, "\x00"))
+	c.Doubts = []byte(strings.Join(v.resumed.doubts, "\x00"))
+	c.Omitted = []byte(strings.Join(v.resumed.omitted, "\x00"))
 	if saved := v.saves.of(p); !saved.IsZero() {
 		c.Saved = saved.UnixNano()
 	}
@@ -45,8 +45,9 @@ func (s *Service) adopt(ctx context.Context, w task.Work, c *handover.Checkpoint
 	}
 
 	v.base = contents{}
-	v.base.doubts = splitNames(string(c.Doubts))
-	v.base.omitted = splitNames(string(c.Omitted))
+	v.resumed = contents{}
+	v.resumed.doubts = splitNames(string(c.Doubts))
+	v.resumed.omitted = splitNames(string(c.Omitted))
 	return v
 }
 

@@ -2,6 +2,7 @@ package checkpoint
 
 import (
 	"slices"
+	"time"
 
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -13,6 +14,29 @@ type Report struct {
 	Change uint64 `cbor:"2,keyasint,omitempty"`
 	// Part is the file set of partStored and partFinal. It is zero if the rank still has what was restored.
 	Part protocol.CID `cbor:"3,keyasint,omitzero"`
+
+	// Earlier releases send none of the remaining fields.
+
+	// Outputs means that the rank has resumed with its outputs, if it has resumed, and that its parts include them.
+	Outputs bool `cbor:"4,keyasint,omitempty"`
+	// Silent means that the rank has printed nothing in this attempt, and has no files to return.
+	Silent bool `cbor:"5,keyasint,omitempty"`
+	// Stale means that the outputs have changed since Part was stored.
+	Stale bool `cbor:"6,keyasint,omitempty"`
+	// Follows means that the rank has no checkpoint of its own that its outputs could match.
+	Follows bool `cbor:"7,keyasint,omitempty"`
+	// Times accompanies Part.
+	Times reportTimes `cbor:"8,keyasint,omitzero"`
+
+	heard time.Time // when the Gathering got it
+}
+
+// reportTimes holds Unix nanoseconds by the rank's clock, or zero for what has not happened in this attempt.
+type reportTimes struct {
+	Sent    int64 `cbor:"1,keyasint,omitempty"`
+	Began   int64 `cbor:"2,keyasint,omitempty"` // the script began to write the state in Part
+	Printed int64 `cbor:"3,keyasint,omitempty"` // it last printed
+	Ended   int64 `cbor:"4,keyasint,omitempty"` // it exited, or got SIGTERM
 }
 
 type reportKind uint8
@@ -33,6 +57,7 @@ const (
 type cut struct {
 	changes []uint64
 	parts   []protocol.CID
+	reports []Report // from which the parts come
 }
 
 // agreement finds states of the ranks' parts that existed at one moment. It is pure, and needs no clock.
@@ -82,6 +107,7 @@ func (a *agreement) answer(rank int, r Report) {
 	hasPart := r.Kind == partStored || r.Kind == partFinal
 	if hasPart && r.Change == a.round.changes[rank] {
 		a.round.parts[rank] = r.Part
+		a.round.reports[rank] = r
 	} else {
 		a.refused = true
 	}
@@ -117,6 +143,7 @@ func (a *agreement) next() (requests map[int]uint64, agreed *cut) {
 		}
 		round.changes = append(round.changes, r.Change)
 		round.parts = append(round.parts, r.Part)
+		round.reports = append(round.reports, r)
 	}
 	switch {
 	case slices.Equal(round.changes, a.saved):
@@ -138,5 +165,11 @@ func (a *agreement) othersChanged() bool {
 	return slices.ContainsFunc(a.latest[1:], func(r Report) bool { return r.Change > 0 })
 }
 
-// excuseOthers lets the first rank's part count alone from now on.
-func (a *agreement) excuseOthers() { clear(a.latest[1:]) }
+// excuseLost lets the other parts count from now on without those of the ranks that are lost.
+func (a *agreement) excuseLost() {
+	for rank, r := range a.latest {
+		if r.Kind == partLost {
+			a.latest[rank] = Report{}
+		}
+	}
+}

@@ -37,7 +37,7 @@ func (r *simulatedRank) look(rank int) {
 	for _, change := range r.requests {
 		answer := Report{Kind: partRefused}
 		if change == r.change && !r.busy {
-			answer = Report{partStored, change, partOf(rank, change)}
+			answer = Report{Kind: partStored, Change: change, Part: partOf(rank, change)}
 		}
 		r.reports = append(r.reports, answer)
 	}
@@ -117,7 +117,7 @@ func (s *simulation) randomStep(random *rand.Rand) {
 		r.reports = append(r.reports, Report{Kind: partLost})
 	default:
 		r.ended = true
-		r.reports = append(r.reports, Report{partFinal, r.change, partOf(rank, r.change)})
+		r.reports = append(r.reports, Report{Kind: partFinal, Change: r.change, Part: partOf(rank, r.change)})
 	}
 	s.noteMoment()
 }
@@ -157,7 +157,7 @@ func TestRankOfAnEarlierReleaseIsNotAwaited(t *testing.T) {
 	if requests, _ := a.next(); !maps.Equal(requests, map[int]uint64{0: 1}) {
 		t.Fatalf("requested %v", requests)
 	}
-	a.hear(0, Report{partStored, 1, partOf(0, 1)})
+	a.hear(0, Report{Kind: partStored, Change: 1, Part: partOf(0, 1)})
 	if _, c := a.next(); c == nil || c.parts[1].Defined() {
 		t.Errorf("agreed on %v", c)
 	}

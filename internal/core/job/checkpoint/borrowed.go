@@ -18,20 +18,22 @@ import (
 const borrowedPoll = time.Second
 
 // Borrow returns the checkpoints of a rank other than the first, whose task.Checkpointer is a *Part. It restores
-// the checkpoint root that the first rank has chosen, if that is defined, without the first rank's outputs.
-func (s *Service) Borrow(root protocol.CID, rank int) task.Checkpoints {
-	return borrowed{s, root, rank}
+// the checkpoint root that the first rank has chosen, if that is defined. Outputs means that the first rank's node
+// gathers the outputs of other ranks, which those of earlier releases do not.
+func (s *Service) Borrow(root protocol.CID, rank int, outputs bool) task.Checkpoints {
+	return borrowed{s, root, rank, outputs}
 }
 
 // borrowed implements task.Checkpoints.
 type borrowed struct {
 	*Service
-	root protocol.CID
-	rank int
+	root    protocol.CID
+	rank    int
+	outputs bool
 }
 
 func (b borrowed) Restore(ctx context.Context, w task.Work, to *workspace.Source, note func(string)) (task.Checkpointer, error) {
-	v := &saver{Service: b.Service, note: note, spool: &spool{dir: b.cfg.Scratch}}
+	v := &saver{Service: b.Service, note: note, spool: &spool{dir: b.cfg.Scratch}, dropsOutputs: !b.outputs}
 	v.publisher = publisher{service: b.Service} // it publishes nothing, but is closed
 	if !b.root.Defined() {
 		return newPart(v, b.rank), nil
@@ -45,6 +47,9 @@ func (b borrowed) Restore(ctx context.Context, w task.Work, to *workspace.Source
 	if err := v.extract(ctx, b.root, b.rank, to); err != nil {
 		v.Close()
 		return nil, fmt.Errorf("restoring the checkpoint: %w", err)
+	}
+	if _, has := v.base.outputs[b.rank]; !has { // later checkpoints must not hide that they lack the beginning
+		v.dropsOutputs = true
 	}
 	return newPart(v, b.rank), nil
 }

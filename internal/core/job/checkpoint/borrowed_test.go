@@ -27,7 +27,7 @@ func TestOtherRanksBorrowOnlyTheState(t *testing.T) {
 		top, warnings := t.TempDir(), 0
 		source, err := workspace.NewSource(filepath.Join(top, "source"))
 		jobtest.Must(t, err)
-		v, err := f.services[2].Borrow(first.Root(), 1).Restore(t.Context(), f.work, source, func(string) { warnings++ })
+		v, err := f.services[2].Borrow(first.Root(), 1, true).Restore(t.Context(), f.work, source, func(string) { warnings++ })
 		jobtest.Must(t, err)
 		jobtest.Must(t, source.Save())
 		source, err = workspace.ReadSource(filepath.Join(top, "source"), ".")

@@ -27,11 +27,16 @@ const (
 // content, and so is taken before the script gets far beyond that checkpoint. The rest is read later,
 // provided that the checkpoint is unchanged, and that the script has only appended to its outputs.
 type capture struct {
-	state   listing
-	outputs []output
-	removed []string // inputs
-	at      time.Time
-	settled time.Time // when the checkpoint was found to be complete; zero until then
+	state      listing
+	outputs    []output
+	removed    []string // inputs
+	at         time.Time
+	stateBegan time.Time // when the script began to write the checkpoint
+	settled    time.Time // when the checkpoint was found to be complete; zero until then
+
+	// requested means that a Part has taken it because another rank has written. Inherited are then its doubts so far.
+	requested bool
+	inherited []string
 
 	// The script's pipe is flushed for the capture. Unless its output is direct, some may still arrive later, because it
 	// passes through another process, such as tee.
@@ -177,8 +182,16 @@ func (c *capture) size() int64 {
 	return n
 }
 
+// stdoutDoubt names the standard output among doubts.
+const stdoutDoubt = "its standard output"
+
 // doubts names the outputs that may lack work from before the checkpoint, or hold some from after it.
-func (c *capture) doubts() (names []string) {
+func (c *capture) doubts() []string {
+	names := slices.Clone(c.inherited)
+	wasChanging := c.stdoutAhead || c.stdoutBefore != max(c.stdout, c.stdoutAfter)
+	if c.stdoutLacks || wasChanging {
+		names = append(names, stdoutDoubt)
+	}
 	for _, o := range c.outputs {
 		if o.open || o.ahead {
 			names = append(names, o.Name)

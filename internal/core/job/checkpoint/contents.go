@@ -28,6 +28,9 @@ type contents struct {
 	// own has each writer's version of the paths on which ranks differ, by rank. It is stored in ranksDir/RANK.
 	own    map[int]tree
 	shared bool // a rank other than the first has written, in any run; ranksDir then exists
+	// outputs has the outputs of the other ranks, with their stdoutName and their lists. Each is stored in
+	// outputsDir/RANK, with the layout of a checkpoint. A rank without an entry has lost its outputs.
+	outputs map[int]contents
 
 	// Only readContents sets these.
 	entries  []fileset.Entry // the whole set without previousDir
@@ -42,7 +45,8 @@ type lists struct {
 	ownDir  string
 }
 
-func (l lists) store(ctx context.Context, set *fileset.Builder) error {
+// store adds the lists of the checkpoint in a directory of a set.
+func (l lists) store(ctx context.Context, set *fileset.Builder, dir string) error {
 	doubts := slices.Compact(slices.Sorted(slices.Values(l.doubts)))
 	texts := map[string]string{
 		doubtsName:  strings.ToValidUTF8(strings.Join(doubts[:min(len(doubts), maxDoubts)], "\x00"), "?"),
@@ -55,7 +59,8 @@ func (l lists) store(ctx context.Context, set *fileset.Builder) error {
 		texts[ownDirName] = l.ownDir
 	}
 	for name, text := range texts {
-		if _, err := set.Add(ctx, shellcmd.File{Name: name, Size: int64(len(text))}, strings.NewReader(text)); err != nil {
+		f := shellcmd.File{Name: path.Join(dir, name), Size: int64(len(text))}
+		if _, err := set.Add(ctx, f, strings.NewReader(text)); err != nil {
 			return err
 		}
 	}
@@ -84,13 +89,17 @@ func (l *lists) read(ctx context.Context, get dag.Getter, e fileset.Entry) error
 }
 
 // warnings returns those of a run that resumes.
-func (l lists) warnings() (texts []string) {
-	if len(l.omitted) > 0 {
-		texts = append(texts, omittedWarning(l.omitted))
+func (c contents) warnings() (texts []string) {
+	omitted := slices.Clone(c.omitted)
+	for _, outputs := range c.outputs {
+		omitted = append(omitted, outputs.omitted...)
 	}
-	if len(l.doubts) > 0 {
+	if len(omitted) > 0 {
+		texts = append(texts, omittedWarning(slices.Compact(slices.Sorted(slices.Values(omitted)))))
+	}
+	if doubts := slices.Concat(c.doubts, c.doubtsOfOthers()); len(doubts) > 0 {
 		texts = append(texts, "the script resumed from a checkpoint that it wrote while these outputs were changing, "+
-			"so check them for missing or repeated parts: "+strings.Join(l.doubts, ", "))
+			"so check them for missing or repeated parts: "+strings.Join(doubts, ", "))
 	}
 	return texts
 }
@@ -103,11 +112,15 @@ func (l lists) removedFor(rank int) []string {
 }
 
 func readContents(ctx context.Context, get dag.Getter, root protocol.CID) (contents, error) {
-	c := contents{common: tree{}, own: map[int]tree{}}
 	entries, err := fileset.List(ctx, get, root)
 	if err != nil {
-		return c, err
+		return contents{}, err
 	}
+	return parseContents(ctx, get, entries)
+}
+
+func parseContents(ctx context.Context, get dag.Getter, entries []fileset.Entry) (c contents, err error) {
+	c = contents{common: tree{}, own: map[int]tree{}, outputs: map[int]contents{}}
 	for _, e := range entries {
 		if name, isPrevious := strings.CutPrefix(e.Name, previousDir+"/"); isPrevious {
 			e.Name = name
@@ -117,18 +130,22 @@ func readContents(ctx context.Context, get dag.Getter, root protocol.CID) (conte
 		}
 	}
 
+	isAlone := false
+	outputs := map[int][]fileset.Entry{}
 	for _, e := range c.entries {
 		_, inRunDir := shellcmd.Below(e.Name, runDir)
-		rest, inRanksDir := shellcmd.Below(e.Name, ranksDir)
+		_, inRanksDir := shellcmd.Below(e.Name, ranksDir)
 		switch {
 		case !inRunDir || e.Name == stdoutName:
 			c.common[e.Name] = e
+		case e.Name == aloneName:
+			isAlone = true
 		case inRanksDir:
 			c.shared = true
-			number, name, _ := strings.Cut(rest, "/")
-			if rank, err := strconv.Atoi(number); err == nil && name != "" {
-				e.Name = name
-				c.addOwn(rank, e)
+			if rank, inner, ok := cutRank(e, ranksDir); ok {
+				c.addOwn(rank, inner)
+			} else if rank, inner, ok := cutRank(e, outputsDir); ok {
+				outputs[rank] = append(outputs[rank], inner)
 			}
 		default:
 			if err := c.read(ctx, get, e); err != nil {
@@ -139,7 +156,22 @@ func readContents(ctx context.Context, get dag.Getter, root protocol.CID) (conte
 	for _, own := range c.own { // these directories only lead to a rank's versions
 		maps.DeleteFunc(own, func(name string, e fileset.Entry) bool { return e.Folder && c.common[name].Folder })
 	}
+	c.shared = c.shared && !isAlone
+	for rank, entries := range outputs {
+		if c.outputs[rank], err = parseContents(ctx, get, entries); err != nil {
+			return c, err
+		}
+	}
 	return c, nil
+}
+
+// cutRank returns an entry of dir/RANK as it is named there.
+func cutRank(e fileset.Entry, dir string) (rank int, inner fileset.Entry, ok bool) {
+	rest, inDir := shellcmd.Below(e.Name, dir)
+	number, name, _ := strings.Cut(rest, "/")
+	rank, err := strconv.Atoi(number)
+	e.Name = name
+	return rank, e, inDir && err == nil && name != ""
 }
 
 func (c contents) addOwn(rank int, e fileset.Entry) {
@@ -166,7 +198,7 @@ func (c contents) hasState() bool {
 	return len(state) > 0
 }
 
-// view returns the files that a rank gets.
+// view returns the files that a rank gets, apart from those in c.outputs.
 func (c contents) view(rank int) tree {
 	files := tree{}
 	maps.Copy(files, c.common)
@@ -178,6 +210,20 @@ func (c contents) view(rank int) tree {
 	return files
 }
 
+// forRank returns the files and the lists with which a rank resumes.
+func (c contents) forRank(rank int) contents {
+	if rank == 0 {
+		return contents{common: c.view(0), lists: c.lists}
+	}
+	outputs, state := c.outputs[rank], c.view(rank)
+	files := tree{}
+	maps.Copy(files, outputs.common)
+	maps.Copy(files, state)
+	maps.DeleteFunc(files, func(name string, _ fileset.Entry) bool { return files.isBelowFile(name) })
+	removed := slices.Concat(c.removedFor(rank), outputs.removed)
+	return contents{common: files, lists: lists{outputs.doubts, removed, outputs.omitted, c.ownDir}}
+}
+
 // store stores the file set. It includes the entries of the previous checkpoint, unless they are too many.
 func (c contents) store(ctx context.Context, put dag.Putter, previous []fileset.Entry) (protocol.CID, error) {
 	entries := c.common.sorted()
@@ -187,15 +233,43 @@ func (c contents) store(ctx context.Context, put dag.Putter, previous []fileset.
 	for rank, own := range c.own {
 		entries = append(entries, under(path.Join(ranksDir, strconv.Itoa(rank)), own.sorted())...)
 	}
+
+	set := &fileset.Builder{Put: put}
+	outputs, err := c.storeOutputs(ctx, set, MaxEntries-len(entries))
+	if err != nil {
+		return "", err
+	}
+	entries = append(entries, outputs...)
 	if max(len(entries), len(previous)) <= maxWithPrevious {
 		entries = append(entries, under(previousDir, previous)...)
 	}
-
-	set := &fileset.Builder{Put: put}
-	if err := c.lists.store(ctx, set); err != nil {
+	if err := c.lists.store(ctx, set, "."); err != nil {
 		return "", err
 	}
 	return finishWith(ctx, set, entries)
+}
+
+// ownEntries bounds the lists and the directories that a set needs for itself, and again for each rank.
+const ownEntries = 16
+
+// storeOutputs adds the other ranks' lists to a set, and returns the entries of their outputs. It leaves out the
+// ranks for which there is no room, so that their outputs never keep a checkpoint from being saved.
+func (c contents) storeOutputs(ctx context.Context, set *fileset.Builder, room int) (entries []fileset.Entry, err error) {
+	room -= ownEntries * (1 + len(c.outputs) + len(c.own))
+	for _, rank := range slices.Sorted(maps.Keys(c.outputs)) {
+		outputs, dir := c.outputs[rank], path.Join(outputsDir, strconv.Itoa(rank))
+		if len(entries)+len(outputs.common) > room {
+			continue
+		}
+		if err := outputs.lists.store(ctx, set, dir); err != nil {
+			return nil, err
+		}
+		entries = append(entries, under(dir, outputs.common.sorted())...)
+	}
+	if len(c.outputs) > 0 && !c.shared && room > 0 {
+		entries = append(entries, fileset.Entry{File: shellcmd.File{Name: aloneName}})
+	}
+	return entries, nil
 }
 
 // maxWithPrevious is the number of entries up to which two checkpoints share a file set. It leaves room for the

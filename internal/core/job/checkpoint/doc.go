@@ -27,7 +27,7 @@
 //
 // On several nodes, each rank stores its part in the same way, but only on request (part.go). The first rank's node
 // finds parts that existed at one moment (agreement.go), merges them (union.go), and publishes the result as one
-// file set with one record (gathering.go, contents.go).
+// file set with one record (gathering.go, contents.go). Each rank's outputs stay its own (outputs.go).
 //
 // A job also keeps the files of its dependencies in such a record (inherited.go).
 //

@@ -32,10 +32,11 @@ type Gathering struct {
 
 	mu        sync.Mutex
 	agreement *agreement
+	last      []Report // what each rank has sent last
 
 	// Only run uses these.
-	newest    contents     // what was last published, or else restored
-	firstPart protocol.CID // the first rank's part of it
+	newest    contents // what was last published, or else restored
+	newestCut []Report // from which newest was made; zero values if it was restored
 }
 
 // Gather starts to save checkpoints with p as the first rank's part. Ask must lead to a call of another rank's
@@ -43,6 +44,7 @@ type Gathering struct {
 func (p *Part) Gather(ctx context.Context, nodes []peer.ID, ask func(rank int, change uint64)) *Gathering {
 	g := &Gathering{
 		first: p, nodes: nodes, ask: ask, agreement: newAgreement(len(nodes)), newest: p.base,
+		last: make([]Report, len(nodes)), newestCut: make([]Report, len(nodes)),
 		heard: make(chan struct{}, 1), ended: make(chan struct{}), done: make(chan struct{}),
 	}
 	p.gathering = g
@@ -54,7 +56,20 @@ func (p *Part) Gather(ctx context.Context, nodes []peer.ID, ask func(rank int, c
 
 // Hear takes a rank's next report. A rank that has sent none before the scripts start takes no part.
 func (g *Gathering) Hear(rank int, r Report) {
-	g.update(func(a *agreement) { a.hear(rank, r) })
+	r.heard = time.Now()
+	g.update(func(a *agreement) {
+		g.last[rank] = r
+		a.hear(rank, r)
+	})
+}
+
+// HasOutputs reports whether a rank has resumed with the outputs that it had made before the checkpoint.
+func (g *Gathering) HasOutputs(rank int) bool { return g.lastFrom(rank).Outputs }
+
+func (g *Gathering) lastFrom(rank int) Report {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.last[rank]
 }
 
 // Leave notes that a rank will send no more reports.
@@ -156,7 +171,7 @@ func await[T any](ctx context.Context, ended <-chan struct{}, event <-chan T) bo
 // saveLast saves the cut of the last round, if that is still due, and then the ranks' final parts.
 func (g *Gathering) saveLast(ctx context.Context) {
 	if g.isFirstWhole() {
-		g.update((*agreement).excuseOthers)
+		g.update((*agreement).excuseLost)
 	}
 	_, _ = g.step(ctx) // the second step repeats or supersedes it
 	if _, err := g.step(ctx); err != nil && ctx.Err() == nil {
@@ -213,14 +228,14 @@ func (g *Gathering) save(ctx context.Context, c *cut) error {
 		return err
 	}
 
-	merged := union(g.first.base, parts, g.first.publisher.work.Manifest.Ranks.FirstOnly)
+	exchanged := g.first.publisher.work.Manifest.Ranks.FirstOnly
+	outputs := g.takeOutputs(c, parts, exchanged)
+	merged := union(g.first.base, parts, exchanged)
 	if !merged.hasState() { // removing a checkpoint does not remove the saved one
 		return nil
 	}
 	merged.shared = g.isShared()
-	if g.isFirstFinal() && c.parts[0] == g.firstPart { // its outputs are those of an older checkpoint
-		merged.doubts = append(slices.Clip(merged.doubts), "all of the first rank's")
-	}
+	merged.addOutputs(outputs)
 
 	hold := store.Hold()
 	defer hold.Release()
@@ -235,7 +250,8 @@ func (g *Gathering) save(ctx context.Context, c *cut) error {
 	if err := g.first.publish(ctx, root); err != nil {
 		return err
 	}
-	g.newest, g.firstPart = stored, c.parts[0]
+	g.newest = stored
+	g.newestCut = c.reports
 	return nil
 }
 
@@ -243,7 +259,7 @@ func (g *Gathering) save(ctx context.Context, c *cut) error {
 func (g *Gathering) fetch(ctx context.Context, rank int, root protocol.CID) (contents, error) {
 	cfg, base := g.first.cfg, g.first.base
 	if !root.Defined() {
-		return contents{common: base.view(rank), lists: base.lists}, nil
+		return base.forRank(rank), nil
 	}
 	fetch := func() error { return cfg.Replicas.FetchDAG(ctx, root, g.nodes[rank]) }
 	if err := cfg.Replicas.Space.WithRoom(ctx, fetch); err != nil {

@@ -14,36 +14,47 @@ import (
 	"github.com/meshnode/meshnode/internal/core/job/jobtest"
 	"github.com/meshnode/meshnode/internal/core/net/cluster/clustertest"
 	"github.com/meshnode/meshnode/internal/core/task"
+	"github.com/meshnode/meshnode/internal/core/task/shellcmd"
 	"github.com/meshnode/meshnode/internal/core/task/workspace"
 )
 
 // playedRank is a rank whose script the test plays.
 type playedRank struct {
 	*Part
-	top  string
-	stop func() // ends the watch
+	top    string
+	source *workspace.Source
+	stop   func() // ends the watch
 }
 
 // startRanks starts an attempt on the first two members, with the checkpoint directory "d".
-func (f *fixture) startRanks() (*Gathering, []playedRank) {
+// Unless outputs is set, the second rank acts like one of an earlier release.
+func (f *fixture) startRanks(outputs bool, returns ...shellcmd.Return) (*Gathering, []playedRank) {
 	t := f.t
 	f.work.Manifest.Ranks.Nodes = 2
 	f.work.Run++
 	ranks := make([]playedRank, 2)
 	var from task.Checkpoints = f.services[0]
 	for i := range ranks {
-		source, err := workspace.NewSource(t.TempDir())
+		saved := t.TempDir()
+		source, err := workspace.NewSource(saved)
 		jobtest.Must(t, err)
 		v, err := from.Restore(t.Context(), f.work, source, func(text string) { t.Log(text) })
 		jobtest.Must(t, err)
 		t.Cleanup(v.Close)
-		ranks[i] = playedRank{Part: v.(*Part), top: t.TempDir()}
-		from = f.services[1].Borrow(v.Root(), 1)
+		jobtest.Must(t, source.Save())
+		source, err = workspace.ReadSource(saved, ".")
+		jobtest.Must(t, err)
+		var dir workspace.Dir
+		jobtest.Must(t, dir.Open(filepath.Join(t.TempDir(), "task"), ""))
+		_, err = dir.Restore(source.Files)
+		jobtest.Must(t, err)
+		ranks[i] = playedRank{Part: v.(*Part), top: dir.Path(), source: source}
+		from = f.services[1].Borrow(v.Root(), 1, outputs)
 	}
 	g := ranks[0].Gather(t.Context(), []peer.ID{f.ID(0), f.ID(1)}, func(rank int, change uint64) { ranks[rank].Ask(change) })
 	ranks[1].Connect(func(r Report) { g.Hear(1, r) })
 	for i, r := range ranks {
-		start := workspace.ScriptStart{Dir: r.top, OwnDir: "d", Flush: flushed}
+		start := workspace.ScriptStart{Dir: r.top, OwnDir: "d", Returns: returns, Flush: flushed}
 		ranks[i].stop = lifetime.Start(t.Context(), func(ctx context.Context) { r.Watch(ctx, start) })
 	}
 	return g, ranks
@@ -86,7 +97,7 @@ func TestLastCheckpointOfRanks(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			clustertest.Run(t, func(t *testing.T) {
 				f := newFixture(t, 2)
-				g, ranks := f.startRanks()
+				g, ranks := f.startRanks(true)
 				write := func(names []string) {
 					for i, name := range names {
 						file := filepath.Join(ranks[i].top, name)

@@ -1,18 +1,29 @@
 package checkpoint
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"slices"
 	"time"
 
+	"github.com/meshnode/meshnode/internal/core/task/program"
+	"github.com/meshnode/meshnode/internal/core/task/shellcmd"
 	"github.com/meshnode/meshnode/internal/core/task/workspace"
 	"github.com/meshnode/meshnode/protocol"
+)
+
+// When its script ends, a rank cannot know whether a checkpoint will need its outputs. Unless it has written that
+// itself, it stores them only up to these limits.
+const (
+	maxLastBytes = 16 << 20
+	maxLastFiles = 1000
 )
 
 var errOtherRanks = errors.New("the other ranks have not been quiet at the same time")
 
 // Part is the task.Checkpointer of one of several ranks. It reports the state of the rank's files to a Gathering,
-// and stores them on its own node when that asks. Only the first rank's part includes outputs.
+// and stores them on its own node with the rank's outputs when that asks.
 type Part struct {
 	*saver
 	rank      int
@@ -23,12 +34,23 @@ type Part struct {
 	announced Report
 	requested uint64       // the change of the staged snapshot
 	last      protocol.CID // the file set of saved; zero while that is what was restored
+	lastBegan time.Time    // when the script began to write the state in last
+	ended     time.Time    // when the watch ended
+
+	inLast tally // the outputs in last
+	// matched holds the outputs that belong to the rank's own checkpoint. It is nil if the rank only follows others.
+	matched *tally
+
 	// guards protect the last two file sets, because the first rank's node may still be fetching the older one.
 	guards []func()
 }
 
 func newPart(v *saver, rank int) *Part {
-	p := &Part{saver: v, rank: rank, requests: make(chan uint64, 1)}
+	p := &Part{saver: v, rank: rank, requests: make(chan uint64, 1), inLast: tallyOfResumed(v.resumed)}
+	mayHaveWritten := v.base.shared || rank == 0 && v.root.Defined()
+	if mayHaveWritten {
+		p.matched = new(p.inLast)
+	}
 	v.deliver = p.keep
 	v.isPart = true
 	return p
@@ -40,6 +62,10 @@ func (p *Part) Connect(report func(Report)) {
 	p.report = report
 	p.announce(partBusy)
 }
+
+// HasOutputs reports whether the rank has resumed with its outputs, if it has resumed, and saves them. The caller
+// must then pass the standard output to Write.
+func (p *Part) HasOutputs() bool { return !p.dropsOutputs }
 
 // Ask requests the state with the given Report.Change. It never blocks, and may be called from any goroutine.
 func (p *Part) Ask(change uint64) {
@@ -65,11 +91,13 @@ func (p *Part) Watch(ctx context.Context, start workspace.ScriptStart) {
 		return
 	case p.rank == 0:
 		defer p.startDefending(ctx)()
-	default:
+	case p.dropsOutputs:
 		start.Returns = nil
 		start.WorkDir = "" // a restart warns of all that this rank has written
 	}
 	p.watch(ctx, start, func(observed error) (bool, error) { return p.step(ctx, observed) })
+	p.ended = time.Now()
+	p.writing = cmp.Or(p.writing, p.ended) // a handler of SIGTERM may write from now on
 }
 
 // step announces what has just been observed, and works on a request.
@@ -83,8 +111,12 @@ func (p *Part) step(ctx context.Context, observed error) (committed bool, err er
 
 	switch {
 	case p.staged != nil:
+		requested := p.staged.requested
 		committed, err = p.advance(ctx)
-		if p.staged == nil && !committed {
+		switch hasFailed := p.staged == nil && !committed; {
+		case hasFailed && requested:
+			p.sendPart(partStored, p.requested, true)
+		case hasFailed:
 			p.refuse()
 		}
 	case len(p.requests) > 0:
@@ -93,7 +125,7 @@ func (p *Part) step(ctx context.Context, observed error) (committed bool, err er
 		err = errOtherRanks
 	}
 	if committed {
-		p.report(Report{Kind: partStored, Change: p.requested, Part: p.last})
+		p.sendPart(partStored, p.requested, false)
 	}
 	return committed, err
 }
@@ -101,8 +133,8 @@ func (p *Part) step(ctx context.Context, observed error) (committed bool, err er
 // isQuiet reports whether the observed state is stored, or could be now.
 func (p *Part) isQuiet() bool {
 	c := p.pending
-	if c == nil {
-		return true
+	if now := time.Now(); c == nil { // a follower's outputs keep to the rate too
+		return p.matched != nil || !p.pace.isResting(now) || p.pace.allowsFollowUp(now, now)
 	}
 	hasSeveralWriters := p.rank > 0 || p.gathering.isShared()
 	if hasSeveralWriters && time.Since(c.at) < quietFiles {
@@ -118,40 +150,104 @@ func (p *Part) serve(ctx context.Context, change uint64) error {
 		p.refuse()
 		return err
 	}
-	if p.pending == nil && p.rank > 0 {
-		p.report(Report{Kind: partStored, Change: change, Part: p.last})
+	p.requested = change
+	if p.pending == nil {
+		p.keepUp(ctx)
 		return nil
 	}
-
-	if p.pending == nil { // the outputs must keep up with the other ranks' progress
-		if p.pending, err = p.capture(ctx, p.dir.Flush, p.seen, false); err != nil {
-			p.refuse()
-			return err
-		}
-	}
-	p.requested = change
 	if err = p.stage(ctx); err != nil {
 		p.refuse()
 	}
 	return err
 }
 
+// keepUp serves a request for a state that is stored already, because the outputs must keep up with the other ranks'
+// progress. If they cannot be stored, older ones must do, so that they never hold up the others' checkpoint.
+func (p *Part) keepUp(ctx context.Context) {
+	if p.dropsOutputs {
+		p.sendPart(partStored, p.requested, false)
+		return
+	}
+	c, err := p.captureAgain(ctx, p.dir.Flush)
+	isStale := err != nil || len(p.inLast.changes(tallyOf(c))) > 0
+	mustWatch := p.matched == nil // for changes just after the others' save
+	if err == nil && (isStale || mustWatch) && !p.retries.isWaiting(time.Now()) {
+		p.pending = c
+		if p.stage(ctx) == nil {
+			return
+		}
+		p.pending = nil
+	}
+	p.sendPart(partStored, p.requested, isStale)
+}
+
+// captureAgain captures the outputs for a state that is stored already.
+func (p *Part) captureAgain(ctx context.Context, flush program.Flush) (*capture, error) {
+	c, err := p.capture(ctx, flush, p.seen, false)
+	if err != nil {
+		return nil, err
+	}
+	c.requested = true
+	c.stdoutAhead = false // the age of the state says nothing about these outputs
+	for i := range c.outputs {
+		c.outputs[i].ahead = false
+	}
+	if p.matched != nil {
+		c.inherited = slices.Concat(p.matched.doubts, p.matched.changes(tallyOf(c)))
+	}
+	return c, nil
+}
+
 // refuse answers a request. No other follows until the part is quiet again.
 func (p *Part) refuse() {
 	p.announce(partBusy)
-	p.report(Report{Kind: partRefused})
+	p.report(p.newReport(partRefused))
 }
 
 func (p *Part) announce(kind reportKind) {
-	if r := (Report{Kind: kind, Change: p.changes}); r != p.announced {
+	if r := p.newReport(kind); r != p.announced {
 		p.announced = r
 		p.report(r)
 	}
 }
 
+func (p *Part) newReport(kind reportKind) Report {
+	isOutput := func(r shellcmd.Return) bool { return !shellcmd.InCheckpoint(r.Root(), p.dir.OwnDir) }
+	mayReturn := p.dir == nil || slices.ContainsFunc(p.dir.Returns, isOutput)
+	return Report{Kind: kind, Change: p.changes, Outputs: p.HasOutputs(), Silent: !mayReturn && !p.hasPrinted()}
+}
+
+func (p *Part) hasPrinted() bool { return p.spool.size() > p.restored || p.spool.failure() != nil }
+
+// sendPart reports the file set that was stored last.
+func (p *Part) sendPart(kind reportKind, change uint64, isStale bool) {
+	r := p.newReport(kind)
+	r.Change = change
+	r.Part = p.last
+	r.Stale = isStale
+	r.Follows = p.matched == nil
+	r.Times = reportTimes{Sent: time.Now().UnixNano(), Began: unixNano(p.lastBegan), Ended: unixNano(p.ended)}
+	if p.hasPrinted() {
+		r.Times.Printed = unixNano(p.spool.lastWrite())
+	}
+	p.report(r)
+}
+
+func unixNano(t time.Time) int64 {
+	if t.IsZero() {
+		return 0
+	}
+	return t.UnixNano()
+}
+
 // keep is the part's saver.deliver.
 func (p *Part) keep(_ context.Context, root protocol.CID) error {
 	p.last = root
+	p.inLast = tallyOf(p.staged.capture)
+	if !p.staged.requested {
+		p.matched = new(p.inLast)
+		p.lastBegan = p.staged.stateBegan
+	}
 	p.guards = append(p.guards, p.cfg.Store.Guard([]protocol.CID{root}))
 	if len(p.guards) > 2 {
 		p.guards[0]()
@@ -166,13 +262,27 @@ func (p *Part) Finish(ctx context.Context, terminated bool, exit workspace.Scrip
 		return
 	}
 	if terminated && p.staged != nil && p.commit(ctx) == nil { // its round counts even if the last state does not
-		p.report(Report{Kind: partStored, Change: p.requested, Part: p.last})
+		p.sendPart(partStored, p.requested, false)
 	}
-	if p.saveLast(ctx, terminated, exit) {
-		p.report(Report{Kind: partFinal, Change: p.changes, Part: p.last})
-	} else {
-		p.report(Report{Kind: partLost, Change: p.changes})
+	if !p.saveLast(ctx, terminated, exit) {
+		p.report(p.newReport(partLost))
+		return
 	}
+	isStale := !p.dropsOutputs && len(p.changedSince(p.inLast)) > 0
+	if isStale && p.matched == nil && p.saveLastOutputs(ctx) {
+		isStale = false
+	}
+	p.sendPart(partFinal, p.changes, isStale)
+}
+
+// saveLastOutputs stores the outputs of a follower that has ended, and reports whether it has.
+func (p *Part) saveLastOutputs(ctx context.Context) bool {
+	c, err := p.captureAgain(ctx, flushed)
+	if err != nil || c.size() > maxLastBytes || len(c.outputs) > maxLastFiles {
+		return false
+	}
+	p.pending = c
+	return p.stage(ctx) == nil && p.commit(ctx) == nil
 }
 
 // Withdraw implements task.Checkpointer.

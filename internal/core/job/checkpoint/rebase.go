@@ -72,6 +72,10 @@ func (c *contents) rebase(inputs merge.Listing, winner merge.Outcome) (conflicts
 			}
 		}
 	}
+	for _, outputs := range c.outputs {
+		outputs.addVersions(saved)
+		trees = append(trees, outputs.common)
+	}
 	merged, conflicts := merge.Merge(base, inputs, saved, winner)
 	if winner != merge.Ours || len(conflicts) == 0 {
 		return conflicts, false
@@ -84,6 +88,32 @@ func (c *contents) rebase(inputs merge.Listing, winner merge.Outcome) (conflicts
 	for _, t := range trees {
 		maps.DeleteFunc(t, func(name string, _ fileset.Entry) bool { return lost.Covers(name) })
 	}
-	c.removed = slices.DeleteFunc(c.removed, func(name string) bool { return merged[name] != "" })
+	isBack := func(name string) bool { return merged[name] != "" }
+	c.removed = slices.DeleteFunc(c.removed, isBack)
+	for rank, outputs := range c.outputs {
+		outputs.removed = slices.DeleteFunc(outputs.removed, isBack)
+		c.outputs[rank] = outputs
+	}
 	return conflicts, true
+}
+
+// addVersions adds one rank's outputs to the versions of the other ranks.
+func (c contents) addVersions(saved merge.Listing) {
+	for _, name := range c.removed {
+		if saved[name] == replacedVersion {
+			delete(saved, name)
+		}
+	}
+	for name, e := range c.common {
+		switch other := saved[name]; {
+		case e.Folder:
+			if other == replacedVersion {
+				delete(saved, name)
+			}
+		case other == "" || other == replacedVersion:
+			saved[name] = VersionOf(e)
+		case other != VersionOf(e):
+			saved[name] = contestedVersion
+		}
+	}
 }

@@ -110,7 +110,7 @@ func (s *Service) fetchContent(ctx context.Context, job protocol.CID, m *protoco
 // extract adds a rank's files of a local checkpoint to a source, and makes the rest the state of v.
 func (v *saver) extract(ctx context.Context, root protocol.CID, rank int, to *workspace.Source) error {
 	err := v.read(ctx, root, rank, to.Create, v.spool)
-	to.Removed = v.base.removedFor(rank)
+	to.Removed = v.resumed.removed
 	v.restored = v.spool.size()
 	return cmp.Or(err, v.spool.failure())
 }
@@ -134,9 +134,14 @@ func (v *saver) read(ctx context.Context, root protocol.CID, rank int, files she
 	})
 	if archive, notFile := storage.NewFile(ctx, v.cfg.Store, root); notFile == nil {
 		v.base.doubts = []string{"all of them, which an earlier release did not save"}
+		v.resumed = v.base.forRank(rank)
 		err = fileset.ReadTar(archive, func(e fileset.Entry, content io.Reader) error { return create.Copy(e.File, content) })
 	} else if v.base, err = readContents(ctx, v.cfg.Store, root); err == nil {
-		err = v.base.view(rank).extract(ctx, v.cfg.Store, create)
+		if v.dropsOutputs {
+			v.base.outputs = nil
+		}
+		v.resumed = v.base.forRank(rank)
+		err = v.resumed.common.extract(ctx, v.cfg.Store, create)
 	}
 
 	v.saved.sort()

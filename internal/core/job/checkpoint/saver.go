@@ -45,6 +45,8 @@ type saver struct {
 	// deliver takes the file set of a commit. Unless the script has other ranks, it publishes that.
 	deliver func(context.Context, protocol.CID) error
 	isPart  bool // an empty checkpoint is saved too, because it is only one rank's part
+	// dropsOutputs marks a rank other than the first whose outputs are neither restored nor saved.
+	dropsOutputs bool
 
 	note      func(string)
 	noteFirst sync.Once
@@ -54,6 +56,7 @@ type saver struct {
 	// These come from the restored checkpoint.
 	root     protocol.CID
 	base     contents
+	resumed  contents // what this rank has got of base
 	versions versions
 	restored int64 // the bytes of standard output
 
@@ -61,6 +64,8 @@ type saver struct {
 	changes uint64  // how often seen has changed
 	// seenStdout is the size of the standard output when seen was first captured, or nil before that.
 	seenStdout *int64
+	// writing is since when the script has been writing a checkpoint, or zero. Began is what it was for seen.
+	writing, began time.Time
 
 	pending *capture
 	staged  *snapshot
@@ -157,11 +162,7 @@ func (v *saver) observe(ctx context.Context, flush program.Flush) error {
 	if err != nil {
 		return err
 	}
-	if !v.seen.sameState(state) {
-		v.changes++
-		v.seenStdout = nil
-	}
-	v.seen = state
+	v.see(state, temporary)
 
 	isSaved := v.saved.sameState(state)
 	if isSaved {
@@ -187,6 +188,22 @@ func (v *saver) observe(ctx context.Context, flush program.Flush) error {
 		}
 	}
 	return err
+}
+
+// see makes a state the one that was last observed.
+func (v *saver) see(state listing, temporary bool) {
+	switch {
+	case !v.seen.sameState(state):
+		v.changes++
+		v.seenStdout = nil
+		v.writing = cmp.Or(v.writing, time.Now())
+		v.began = v.writing
+	case temporary:
+		v.writing = cmp.Or(v.writing, time.Now())
+	case v.pending == nil || !v.pending.settled.IsZero():
+		v.writing = time.Time{}
+	}
+	v.seen = state
 }
 
 // capture notes the outputs and the standard output that belong to a checkpoint. They include all that the script had
@@ -215,6 +232,7 @@ func (v *saver) capture(ctx context.Context, flush program.Flush, state listing,
 	c.stdoutAhead = hasGrownSince || v.spool.wroteAfter(state.changed().Add(quietFile))
 	c.stdoutLacks = !arrived.Whole
 	c.direct = arrived.Direct
+	c.stateBegan = v.began
 	return c, nil
 }
 
@@ -344,18 +362,19 @@ func (v *saver) publish(ctx context.Context, root protocol.CID) error {
 
 // complete stores a snapshot's file set, with the standard output and the lists.
 func (v *saver) complete(ctx context.Context, s snapshot) (protocol.CID, error) {
-	doubts := slices.Concat(v.base.doubts, s.doubts()) // they last, because the outputs have kept any error
-	mayLack := s.stdoutLacks || v.spool.failure() != nil
-	wasChanging := s.stdoutAhead || s.stdoutBefore != max(s.stdout, s.stdoutAfter)
-	if mayLack || wasChanging {
-		doubts = append(doubts, "its standard output")
+	doubts := slices.Concat(v.resumed.doubts, s.doubts()) // they last, because the outputs have kept any error
+	if v.spool.failure() != nil {
+		doubts = append(doubts, stdoutDoubt)
+	}
+	if s.requested {
+		doubts = append(doubts, v.changedSince(tallyOf(s.capture))...)
 	}
 	v.staged.read += s.stdout
 	if _, err := s.set.Add(ctx, shellcmd.File{Name: stdoutName, Size: s.stdout}, v.spool.first(s.stdout)); err != nil {
 		return "", err
 	}
-	omitted := slices.Concat(v.base.omitted, s.omitted) // what an earlier run wrote is still missing
-	if err := (lists{doubts, s.removed, omitted, v.dir.OwnDir}).store(ctx, &s.set); err != nil {
+	omitted := slices.Concat(v.resumed.omitted, s.omitted) // what an earlier run wrote is still missing
+	if err := (lists{doubts, s.removed, omitted, v.dir.OwnDir}).store(ctx, &s.set, "."); err != nil {
 		return "", err
 	}
 	return s.set.Finish(ctx)

@@ -25,6 +25,9 @@ const (
 	// These exist only for a script on several nodes; see contents.
 	ranksDir    = runDir + "/ranks"
 	previousDir = runDir + "/previous"
+	// These are in ranksDir, because earlier releases ignore what is not a number there.
+	outputsDir = ranksDir + "/outputs"
+	aloneName  = ranksDir + "/alone" // an empty file, which says that ranksDir exists only for outputsDir
 )
 
 // storedFiles holds the versions of files that are in the store, by name.

@@ -52,10 +52,12 @@ func (s *spool) size() int64 {
 }
 
 // wroteAfter reports whether output has arrived after a time.
-func (s *spool) wroteAfter(t time.Time) bool {
+func (s *spool) wroteAfter(t time.Time) bool { return s.lastWrite().After(t) }
+
+func (s *spool) lastWrite() time.Time {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.last.After(t)
+	return s.last
 }
 
 func (s *spool) failure() error {

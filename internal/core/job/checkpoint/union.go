@@ -23,7 +23,7 @@ type edits struct {
 	removed  bool
 }
 
-// union merges the parts of all ranks, which have resumed from base. It is pure.
+// union merges the parts of all ranks, which have resumed from base. Only the first has its outputs. It is pure.
 //
 // Every rank got a copy of all of base, so only what it has done since counts. For each path, a written version wins
 // against a removal, and both win against an untouched copy. If the written versions differ, each writer keeps its
@@ -66,9 +66,6 @@ func collectEdits(base contents, parts []contents) map[string]edits {
 	for rank, part := range parts {
 		restored := base.view(rank)
 		for name, e := range part.common {
-			if name == stdoutName && rank > 0 {
-				continue
-			}
 			old, wasRestored := restored[name]
 			_, isOwn := base.own[rank][name]
 			isUntouched := wasRestored && sameContent(old, e) && LooksSame(old.File, e.File)

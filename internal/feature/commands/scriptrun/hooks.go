@@ -45,6 +45,7 @@ type scriptRun struct {
 	checkpoints task.Checkpoints
 	leftovers   Leftovers // nil if none are kept
 	rank        Rank      // nil unless the script has ranks
+	isPart      bool      // of a task on another node; see WithRank
 	graces      *gracePeriods
 
 	// After the last hook, start is called with run. Hooks may change both.

@@ -31,7 +31,7 @@ type rankValue struct {
 }
 
 // WithRank returns a context in which a Rank runs each attempt of a script. Unless checkpoints is nil, it takes the
-// place of Runner.Checkpoints.
+// place of Runner.Checkpoints. The task is then part of another node's, and the Rank must make its report.
 func WithRank(ctx context.Context, rank Rank, checkpoints task.Checkpoints) context.Context {
 	return context.WithValue(ctx, rankKey{}, rankValue{rank, checkpoints})
 }

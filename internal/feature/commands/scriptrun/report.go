@@ -16,7 +16,7 @@ import (
 // reportHook starts a script's report with the standard output of its earlier runs. The rest of the report also
 // feeds the live output and later checkpoints. Only a command.Batch writes a report.
 func reportHook(ctx context.Context, s *scriptRun) (cleanup func(), err error) {
-	if _, isBatch := s.run.Program.(command.Batch); !isBatch {
+	if _, isBatch := s.run.Program.(command.Batch); !isBatch || s.isPart {
 		return nil, nil
 	}
 

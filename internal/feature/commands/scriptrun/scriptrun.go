@@ -45,6 +45,7 @@ func (r *Runner) Run(
 		checkpoints: cmp.Or(checkpoints, r.Checkpoints),
 		leftovers:   r.Leftovers,
 		rank:        rank,
+		isPart:      checkpoints != nil,
 		graces:      &r.graces,
 		run:         run,
 		start:       start,

@@ -1,4 +1,4 @@
-# A script with ranks that resumes from a checkpoint says that it lacks some of its standard output.
+# A script with ranks that resumes from a checkpoint keeps the standard output of every rank.
 node n0
 node n1
 node n2
