@@ -164,7 +164,8 @@ func (a *attempt) fileWarnings(files *mergedFiles) (warnings []string) {
 	mayHaveOutput := !a.work.Manifest.Ranks.FirstOnly || len(a.command.Returns) > 0
 	var resumed, cutOff []int
 	for _, m := range a.members {
-		if a.checkpoint.Defined() && m.rank > 0 && mayHaveOutput && !m.hasOutputs() {
+		lacksOutputs := m.rank > 0 && !m.hasOutputs()
+		if a.checkpoint.Defined() && mayHaveOutput && lacksOutputs {
 			resumed = append(resumed, m.rank)
 		}
 		if m.started && m.outcome == nil {

@@ -19,8 +19,7 @@ import (
 //     that began.
 
 const (
-	// aroundSave is how far a rank may be ahead of the one that saves, or behind it. A Part waits as long for later
-	// changes.
+	// aroundSave is how far a rank may lead or lag the one that saves. A Part waits as long for later changes.
 	aroundSave = confirmAfter
 	// These doubts cover all outputs of a rank.
 	firstDoubt = "all of the first rank's"

@@ -171,7 +171,8 @@ func (p *Part) keepUp(ctx context.Context) {
 	c, err := p.captureAgain(ctx, p.dir.Flush)
 	isStale := err != nil || len(p.inLast.changes(tallyOf(c))) > 0
 	mustWatch := p.matched == nil // for changes just after the others' save
-	if err == nil && (isStale || mustWatch) && !p.retries.isWaiting(time.Now()) {
+	mayStore := err == nil && !p.retries.isWaiting(time.Now())
+	if mayStore && (isStale || mustWatch) {
 		p.pending = c
 		if p.stage(ctx) == nil {
 			return
