@@ -40,11 +40,13 @@ exit 1`
 // rowsScript makes a row on each rank, and fails after a checkpoint, which the ranks in $1 write.
 const rowsScript = `row() { echo $1$NODE_RANK; echo $1 >>rows$NODE_RANK; }
 if [ -e "$MESHNODE_CHECKPOINT" ]; then row late; exit; fi
+meet() { : >"$1.$NODE_RANK"; until [ -e "$1.0" ] && [ -e "$1.1" ]; do sleep 0.05; done; }
 row early
-: >"$2.$NODE_RANK"
-until [ -e "$2.0" ] && [ -e "$2.1" ]; do sleep 0.05; done
+meet "$2.made"
 sleep 1 # no output changes around the save
-case $1 in *$NODE_RANK*) echo saved >"$MESHNODE_CHECKPOINT"; esac
+case $1 in *$NODE_RANK*) exec 3>"$MESHNODE_CHECKPOINT"; esac
+meet "$2.opened" # no rank is quiet until all have saved
+exec 3>&-
 until [ -e "$2" ]; do sleep 0.05; done
 row again
 exit 1`

@@ -27,6 +27,8 @@ type Report struct {
 	Follows bool `cbor:"7,keyasint,omitempty"`
 	// Times accompanies Part.
 	Times reportTimes `cbor:"8,keyasint,omitzero"`
+	// Own is the same state as Part, with the outputs of the moment at which the script wrote it in this attempt.
+	Own protocol.CID `cbor:"9,keyasint,omitzero"`
 
 	heard time.Time // when the Gathering got it
 }

@@ -220,6 +220,7 @@ func (g *Gathering) step(ctx context.Context) (agreed bool, err error) {
 
 // save fetches the parts of a cut, and publishes their union.
 func (g *Gathering) save(ctx context.Context, c *cut) error {
+	c.preferOwn(g.newestCut)
 	store := g.first.cfg.Store
 	defer store.Guard(slices.DeleteFunc(slices.Clone(c.parts), func(root protocol.CID) bool { return !root.Defined() }))()
 	parts, errs := make([]contents, len(c.parts)), make([]error, len(c.parts))

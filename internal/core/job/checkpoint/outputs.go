@@ -28,14 +28,26 @@ const (
 	maxRanksNamed = 4
 )
 
+// preferOwn gives each rank that has written since an earlier cut the outputs of that moment. Its later changes belong to
+// its next checkpoint, unless another rank's save has begun so much later that it is another step.
+func (c *cut) preferOwn(earlier []Report) {
+	_, last := c.savesBegan()
+	for rank, r := range c.reports {
+		hasWritten := r.Own.Defined() && r.Times.Began != earlier[rank].Times.Began
+		if hasWritten && last.Sub(r.localTime(r.Times.Began)) < followWithin {
+			c.parts[rank] = r.Own
+			c.reports[rank].Stale = false
+		}
+	}
+}
+
 // takeOutputs removes the outputs from the parts of all ranks but the first, and returns those that can be restored.
 // It adds the doubts that only the whole cut shows.
 func (g *Gathering) takeOutputs(c *cut, parts []contents, exchanged bool) map[int]contents {
 	all := map[int]contents{}
 	for rank, r := range c.reports {
 		state, outputs := parts[rank].split()
-		// If it has just written its part, later changes belong to its next checkpoint.
-		isStale := r.Stale && r.Times.Began == g.newestCut[rank].Times.Began
+		isStale := r.Stale
 		doubts := c.doubtsOfFollower(rank, outputs.common)
 		if rank == 0 {
 			if isStale {

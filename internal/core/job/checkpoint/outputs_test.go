@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/meshnode/meshnode/internal/base/merge"
@@ -45,6 +46,7 @@ func (a *playedAttempt) play(steps string) {
 	for step := range strings.FieldsSeq(steps) {
 		if pause, err := time.ParseDuration(step); err == nil {
 			time.Sleep(pause)
+			synctest.Wait() // so that no poll falls within a step
 			continue
 		}
 		rank := int(step[0] - '0')
@@ -106,6 +108,8 @@ func TestOutputsOfRanks(t *testing.T) {
 			attempts: []string{"0:row 1:row 0:save 1:save 20s", "0:row 1:row 0:save 1:save 20s"}, wantOutputs: "00/00 11/11"},
 		"both save and fail": {
 			attempts: []string{"1s 1:row 0:save 1:save 0:fail 1:fail"}, wantOutputs: "/ 1/1"},
+		"one saves a little later": {
+			attempts: []string{"0:row 1:row 0:save 200ms 1:save 600ms 0:row 20s"}, wantOutputs: "0/0 1/1"},
 		"a writer has moved on": {
 			attempts: []string{"0:save 1:save 20s 1:row 20s 0:save 20s"}, wantOutputs: "/ 1/1", wantDoubts: both},
 		"a resumed writer has moved on": {

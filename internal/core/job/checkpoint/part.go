@@ -42,11 +42,13 @@ type Part struct {
 	matched *tally
 
 	// guards protect the last two file sets, because the first rank's node may still be fetching the older one.
-	guards []func()
+	guards     []func()
+	own        protocol.CID // see Report.Own
+	releaseOwn func()       // ends its guard
 }
 
 func newPart(v *saver, rank int) *Part {
-	p := &Part{saver: v, rank: rank, requests: make(chan uint64, 1), inLast: tallyOfResumed(v.resumed)}
+	p := &Part{saver: v, rank: rank, requests: make(chan uint64, 1), inLast: tallyOfResumed(v.resumed), releaseOwn: func() {}}
 	mayHaveWritten := v.base.shared || rank == 0 && v.root.Defined()
 	if mayHaveWritten {
 		p.matched = new(p.inLast)
@@ -81,6 +83,8 @@ func (p *Part) Release() {
 		release()
 	}
 	p.guards = nil
+	p.releaseOwn()
+	p.releaseOwn = func() {}
 }
 
 // Watch implements task.Checkpointer.
@@ -110,6 +114,9 @@ func (p *Part) step(ctx context.Context, observed error) (committed bool, err er
 	}
 
 	switch {
+	case p.staged != nil && p.staged.requested && p.changes != p.requested: // the rank was only late with its own part
+		p.unstage()
+		p.refuse()
 	case p.staged != nil:
 		requested := p.staged.requested
 		committed, err = p.advance(ctx)
@@ -225,6 +232,7 @@ func (p *Part) sendPart(kind reportKind, change uint64, isStale bool) {
 	r := p.newReport(kind)
 	r.Change = change
 	r.Part = p.last
+	r.Own = p.own
 	r.Stale = isStale
 	r.Follows = p.matched == nil
 	r.Times = reportTimes{Sent: time.Now().UnixNano(), Began: unixNano(p.lastBegan), Ended: unixNano(p.ended)}
@@ -248,6 +256,9 @@ func (p *Part) keep(_ context.Context, root protocol.CID) error {
 	if !p.staged.requested {
 		p.matched = new(p.inLast)
 		p.lastBegan = p.staged.stateBegan
+		p.own = root
+		p.releaseOwn()
+		p.releaseOwn = p.cfg.Store.Guard([]protocol.CID{root})
 	}
 	p.guards = append(p.guards, p.cfg.Store.Guard([]protocol.CID{root}))
 	if len(p.guards) > 2 {
