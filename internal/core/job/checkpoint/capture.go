@@ -27,19 +27,37 @@ const (
 // content, and so is taken before the script gets far beyond that checkpoint. The rest is read later,
 // provided that the checkpoint is unchanged, and that the script has only appended to its outputs.
 type capture struct {
-	state   listing
-	outputs []output
-	removed []string // inputs
-	at      time.Time
-	settled time.Time // when the checkpoint was found to be complete; zero until then
+	state      listing
+	outputs    []output
+	removed    []string // inputs
+	at         time.Time
+	stateBegan time.Time // when the script began to write the checkpoint
+	settled    time.Time // when the checkpoint was found to be complete; zero until then
 
-	// The script's pipe is flushed for the capture. Output that passes through another of its processes, such as
-	// tee, may still arrive later.
+	// requested means that a Part has taken it because another rank has written. Inherited are then its doubts so far.
+	requested bool
+	inherited []string
+
+	// The script's pipe is flushed for the capture. Unless its output is direct, some may still arrive later, because it
+	// passes through another process, such as tee.
+	direct       bool
 	stdoutBefore int64 // its length after the flush
-	stdout       int64 // when the checkpoint had settled
-	stdoutAfter  int64 // a while later
+	stdout       int64 // the length that is saved: the same if direct, or else as of settled
+	stdoutAfter  int64 // a while later; see watchStdout
+	stdoutFinal  bool  // stdoutAfter no longer changes
 	stdoutAhead  bool  // some of it arrived well after the checkpoint was written
 	stdoutLacks  bool  // the flush has withheld some
+}
+
+// watchStdout notes the length of the standard output while growth casts doubt on the capture. Direct output that
+// follows a pause belongs to the script's next step. Without a pause, that step may have begun before the capture.
+func (c *capture) watchStdout(size int64, now time.Time) {
+	isConfirmed := !c.settled.IsZero() && now.Sub(c.settled) >= confirmAfter
+	if c.stdoutFinal || isConfirmed {
+		return
+	}
+	c.stdoutAfter = size
+	c.stdoutFinal = c.direct && now.Sub(c.at) >= quietFile
 }
 
 // output is a file that the script returns.
@@ -164,8 +182,16 @@ func (c *capture) size() int64 {
 	return n
 }
 
+// stdoutDoubt names the standard output among doubts.
+const stdoutDoubt = "its standard output"
+
 // doubts names the outputs that may lack work from before the checkpoint, or hold some from after it.
-func (c *capture) doubts() (names []string) {
+func (c *capture) doubts() []string {
+	names := slices.Clone(c.inherited)
+	wasChanging := c.stdoutAhead || c.stdoutBefore != max(c.stdout, c.stdoutAfter)
+	if c.stdoutLacks || wasChanging {
+		names = append(names, stdoutDoubt)
+	}
 	for _, o := range c.outputs {
 		if o.open || o.ahead {
 			names = append(names, o.Name)

@@ -45,6 +45,8 @@ type saver struct {
 	// deliver takes the file set of a commit. Unless the script has other ranks, it publishes that.
 	deliver func(context.Context, protocol.CID) error
 	isPart  bool // an empty checkpoint is saved too, because it is only one rank's part
+	// dropsOutputs marks a rank other than the first whose outputs are neither restored nor saved.
+	dropsOutputs bool
 
 	note      func(string)
 	noteFirst sync.Once
@@ -54,6 +56,7 @@ type saver struct {
 	// These come from the restored checkpoint.
 	root     protocol.CID
 	base     contents
+	resumed  contents // what this rank has got of base
 	versions versions
 	restored int64 // the bytes of standard output
 
@@ -61,10 +64,13 @@ type saver struct {
 	changes uint64  // how often seen has changed
 	// seenStdout is the size of the standard output when seen was first captured, or nil before that.
 	seenStdout *int64
+	// writing is since when the script has been writing a checkpoint, or zero. Began is what it was for seen.
+	writing, began time.Time
 
 	pending *capture
 	staged  *snapshot
 	pace    pace
+	retries retries              // of saves; the last save of a run ignores them
 	opened  map[string]time.Time // when each output was first found open
 	// unsaved is since when the checkpoint has been found to differ from the committed one, or zero.
 	unsaved time.Time
@@ -148,19 +154,15 @@ func (v *saver) isResting() bool { return v.stored != nil && v.pace.isResting(ti
 // observe captures a new checkpoint, or checks whether the pending one has settled.
 func (v *saver) observe(ctx context.Context, flush program.Flush) error {
 	for _, c := range []*capture{v.pending, v.stagedCapture()} {
-		if c != nil && (c.settled.IsZero() || time.Since(c.settled) < confirmAfter) {
-			c.stdoutAfter = v.spool.size()
+		if c != nil {
+			c.watchStdout(v.spool.size(), time.Now())
 		}
 	}
 	state, temporary, err := v.dir.state()
 	if err != nil {
 		return err
 	}
-	if !v.seen.sameState(state) {
-		v.changes++
-		v.seenStdout = nil
-	}
-	v.seen = state
+	v.see(state, temporary)
 
 	isSaved := v.saved.sameState(state)
 	if isSaved {
@@ -181,9 +183,27 @@ func (v *saver) observe(ctx context.Context, flush program.Flush) error {
 		v.pending, err = v.capture(ctx, flush, state, temporary)
 	case c.settled.IsZero():
 		err = v.dir.settle(c)
-		c.stdout = v.spool.size()
+		if !c.direct {
+			c.stdout = v.spool.size()
+		}
 	}
 	return err
+}
+
+// see makes a state the one that was last observed.
+func (v *saver) see(state listing, temporary bool) {
+	switch {
+	case !v.seen.sameState(state):
+		v.changes++
+		v.seenStdout = nil
+		v.writing = cmp.Or(v.writing, time.Now())
+		v.began = v.writing
+	case temporary:
+		v.writing = cmp.Or(v.writing, time.Now())
+	case v.pending == nil || !v.pending.settled.IsZero():
+		v.writing = time.Time{}
+	}
+	v.seen = state
 }
 
 // capture notes the outputs and the standard output that belong to a checkpoint. They include all that the script had
@@ -199,22 +219,25 @@ func (v *saver) capture(ctx context.Context, flush program.Flush, state listing,
 		return nil, err
 	}
 
-	whole, err := flush(ctx)
+	arrived, err := flush(ctx)
 	if err != nil {
 		return nil, err
 	}
 	c.stdoutBefore = v.spool.size()
+	c.stdout = c.stdoutBefore
 	if v.seenStdout == nil {
 		v.seenStdout = new(c.stdoutBefore)
 	}
 	hasGrownSince := c.stdoutBefore > *v.seenStdout // a checkpoint is captured again if it could not be saved
 	c.stdoutAhead = hasGrownSince || v.spool.wroteAfter(state.changed().Add(quietFile))
-	c.stdoutLacks = !whole
+	c.stdoutLacks = !arrived.Whole
+	c.direct = arrived.Direct
+	c.stateBegan = v.began
 	return c, nil
 }
 
 // flushed is the program.Flush of a script that has exited, whose output has all arrived.
-func flushed(context.Context) (whole bool, err error) { return true, nil }
+func flushed(context.Context) (program.Flushed, error) { return program.Flushed{Whole: true}, nil }
 
 func (v *saver) stagedCapture() *capture {
 	if v.staged == nil {
@@ -256,6 +279,7 @@ func (v *saver) advance(ctx context.Context) (committed bool, err error) {
 		err = v.commit(ctx)
 		s.took += time.Since(began)
 		v.pace.charge(time.Now(), s.effort)
+		v.retries.note(time.Now(), saveRetry, err)
 		return err == nil, err
 	case s == nil && c != nil && v.mayStage(c, began):
 		return false, v.stage(ctx)
@@ -267,7 +291,7 @@ func (v *saver) advance(ctx context.Context) (committed bool, err error) {
 func (v *saver) mayStage(c *capture, now time.Time) bool {
 	hasParts := len(c.state) > 1 // a single file is always whole
 	isDue := !v.pace.isResting(now) || hasParts && v.pace.allowsFollowUp(now, v.unsaved)
-	if c.settled.IsZero() || !isDue {
+	if c.settled.IsZero() || !isDue || v.retries.isWaiting(now) {
 		return false
 	}
 	return v.isWanted(c) && len(v.awaited(c)) == 0
@@ -280,6 +304,9 @@ func (v *saver) stage(ctx context.Context) error {
 	if err != nil {
 		s.hold.Release()
 		v.pace.charge(time.Now(), s.effort)
+		if !errors.Is(err, errBusy) { // a busy script may be quiet in a moment
+			v.retries.note(time.Now(), saveRetry, err)
+		}
 		if ctx.Err() == nil { // otherwise Finish tries again
 			v.pending = nil
 		}
@@ -335,18 +362,19 @@ func (v *saver) publish(ctx context.Context, root protocol.CID) error {
 
 // complete stores a snapshot's file set, with the standard output and the lists.
 func (v *saver) complete(ctx context.Context, s snapshot) (protocol.CID, error) {
-	doubts := slices.Concat(v.base.doubts, s.doubts()) // they last, because the outputs have kept any error
-	mayLack := s.stdoutLacks || v.spool.failure() != nil
-	wasChanging := s.stdoutAhead || s.stdoutBefore != max(s.stdout, s.stdoutAfter)
-	if mayLack || wasChanging {
-		doubts = append(doubts, "its standard output")
+	doubts := slices.Concat(v.resumed.doubts, s.doubts()) // they last, because the outputs have kept any error
+	if v.spool.failure() != nil {
+		doubts = append(doubts, stdoutDoubt)
+	}
+	if s.requested {
+		doubts = append(doubts, v.changedSince(tallyOf(s.capture))...)
 	}
 	v.staged.read += s.stdout
 	if _, err := s.set.Add(ctx, shellcmd.File{Name: stdoutName, Size: s.stdout}, v.spool.first(s.stdout)); err != nil {
 		return "", err
 	}
-	omitted := slices.Concat(v.base.omitted, s.omitted) // what an earlier run wrote is still missing
-	if err := (lists{doubts, s.removed, omitted, v.dir.OwnDir}).store(ctx, &s.set); err != nil {
+	omitted := slices.Concat(v.resumed.omitted, s.omitted) // what an earlier run wrote is still missing
+	if err := (lists{doubts, s.removed, omitted, v.dir.OwnDir}).store(ctx, &s.set, "."); err != nil {
 		return "", err
 	}
 	return s.set.Finish(ctx)
@@ -383,7 +411,6 @@ func (v *saver) saveLast(ctx context.Context, terminated bool, exit workspace.Sc
 	}
 	err := v.observe(ctx, flushed)
 	if c := v.pending; c != nil {
-		c.stdout = max(c.stdout, c.stdoutBefore)
 		writtenByScript := exitedByItself || exit.Intact && c.state.changed().After(exit.Since)
 		settledInTime := c == settled
 		if writtenByScript || writtenByHandler || settledInTime && v.isWanted(c) {
