@@ -91,9 +91,9 @@ func (s *DrainStatus) Undone() string {
 	case s.Phase == DrainData:
 		return fmt.Sprintf("of the %d files and results here, %d are known to be held by enough other nodes", s.Roots, s.Held)
 	case s.Phase == DrainTasks:
-		return fmt.Sprintf("running or unreported tasks: %d; messages that stewards have not acknowledged: %d", s.Running, s.Unheard)
+		return fmt.Sprintf("running or unreported tasks: %d; messages that coordinators have not acknowledged: %d", s.Running, s.Unheard)
 	case s.Unheard > 0:
-		return fmt.Sprintf("messages about jobs that their stewards have not acknowledged: %d", s.Unheard)
+		return fmt.Sprintf("messages about jobs that their coordinators have not acknowledged: %d", s.Unheard)
 	case s.Phase == DrainLedger:
 		return "no other node has confirmed a copy of this node's names and job records"
 	case s.Stranded > 0 && s.Why != "":

@@ -43,6 +43,12 @@ func MemoryCeiling(m *protocol.Manifest, stage int, nodes []Node) int64 {
 // Reasons lists a few nodes, each with the reason that it cannot run a task.
 func Reasons(nodes []Node, why func(*Node) string) string { return member.Reasons(nodes, why) }
 
+// NamesStage reports whether a message calls a stage by its name, which it does if the user has written several.
+func NamesStage(m *protocol.Manifest, stage int) bool { return member.NamesStage(m, stage) }
+
+// StageSubject returns what a message calls a stage: `stage "sort"`, or else "the job".
+func StageSubject(m *protocol.Manifest, stage int) string { return member.StageSubject(m, stage) }
+
 // Lacks returns what the nodes that [Reasons] lists lack for the given stages of a job, or for all of its stages
 // if none is given.
 func Lacks(nodes []Node, m *protocol.Manifest, stages ...int) (lacks []protocol.Lack) {

@@ -51,7 +51,7 @@ func TestFailedDependencyIsCause(t *testing.T) {
 
 func TestFailureMessage(t *testing.T) {
 	p := NewPlan(someRoot, simManifest(1, 0, false))
-	task := fmt.Sprintf(`task 0/0 of stage %q failed on node %s: `, p.Manifest.Stages[0].Name, peer.ID("w"))
+	task := fmt.Sprintf("task 0/0 failed on node %s: ", peer.ID("w"))
 	for _, c := range []struct {
 		run  protocol.Failure
 		want string

@@ -230,7 +230,7 @@ func (cl *cluster) whyNoNode(stage int) string {
 	} else if at := slices.IndexFunc(cl.gone, could); at >= 0 {
 		missed = fmt.Sprintf("node %s could run it but is offline (the job continues when it returns); ", cl.gone[at].ID)
 	}
-	return fmt.Sprintf("no live node can run stage %q: %s%s", cl.plan.Manifest.Stages[stage].Name, missed, Reasons(cl.live, func(n *Node) string {
+	return fmt.Sprintf("no live node can run %s: %s%s", member.StageSubject(cl.plan.Manifest, stage), missed, Reasons(cl.live, func(n *Node) string {
 		c := n.Assess(needs)
 		if cl.plan.votes.distrusted[n.ID] && c.Obstacle.Passes() {
 			return distrustedReason

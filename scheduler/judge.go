@@ -10,6 +10,7 @@ import (
 
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/scheduler/internal/failure"
+	"github.com/meshnode/meshnode/scheduler/internal/member"
 	"github.com/meshnode/meshnode/scheduler/internal/worker"
 )
 
@@ -75,7 +76,7 @@ func (p *Plan) failureMessage(k protocol.Key, f *protocol.Fact) string {
 	if f.Run.Crash != 0 {
 		why = p.WhyGivenUp(k)
 	}
-	text := fmt.Sprintf("task %s of stage %q failed on node %s: %s", k, p.Manifest.Stages[k.Stage].Name, f.By, why)
+	text := fmt.Sprintf("%s failed on node %s: %s", member.TaskSubject(p.Manifest, k), f.By, why)
 	if f.Run.Input != "" {
 		text = f.Run.Input + ": " + text
 	}

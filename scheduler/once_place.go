@@ -49,8 +49,8 @@ func (p *chosenPlacer) whyNotStarted(next protocol.Key) wait {
 	m := p.auction.plan.Manifest
 	_, chosen := p.once.narrowToChosen([]protocol.Key{next}, p.auction.cluster.live) // it may have ceased to be capable
 	if len(chosen) == 0 {
-		text := fmt.Sprintf("node %s is offline or has restarted, and only it may run the next task of stage %q",
-			p.once.chosen(next).ID, m.Stages[next.Stage].Name)
+		text := fmt.Sprintf("node %s is offline or has restarted, and only it may run the next task of %s",
+			p.once.chosen(next).ID, member.StageSubject(m, next.Stage))
 		return wait{text, protocol.CauseNoNode}
 	}
 	if why := member.WhyPaused(chosen, m, next.Stage); why != "" {

@@ -11,6 +11,7 @@ import (
 	"github.com/meshnode/meshnode/internal/base/backoff"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/scheduler/internal/failure"
+	"github.com/meshnode/meshnode/scheduler/internal/member"
 )
 
 // readBackoff spaces the attempts of a task that fails to read an input.
@@ -198,9 +199,9 @@ func (r *retries) missingInput() string {
 		if r.plan.isDone(k) {
 			delete(r.inputs, k)
 		} else if b.times > 1 {
-			return fmt.Sprintf("task %s of stage %q cannot read %s: none of the %d live nodes has a complete copy; "+
+			return fmt.Sprintf("%s cannot read %s: none of the %d live nodes has a complete copy; "+
 				"the task is being retried, and the job continues when a node that holds it returns",
-				k, r.plan.Manifest.Stages[k.Stage].Name, b.lost, len(r.cluster.live))
+				member.TaskSubject(r.plan.Manifest, k), b.lost, len(r.cluster.live))
 		}
 	}
 	return ""

@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/scheduler/internal/member"
 )
 
 // A verified job gives each task a quorum: the number of different nodes that must agree before a
@@ -120,6 +121,6 @@ func (v *voteCounter) describeNoVoter(k protocol.Key) string {
 	if v.contested[k] {
 		why = "has different results"
 	}
-	return fmt.Sprintf("task %s of stage %q %s, and every live node that may run it already has; the job continues when another such node joins or returns",
-		k, v.manifest.Stages[k.Stage].Name, why)
+	return fmt.Sprintf("%s %s, and every live node that may run it already has; the job continues when another such node joins or returns",
+		member.TaskSubject(v.manifest, k), why)
 }

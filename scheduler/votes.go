@@ -255,8 +255,8 @@ func (v *voteCounter) trustedInDisputes() int {
 }
 
 func (v *voteCounter) describeDispute(k protocol.Key, why string) string {
-	text := fmt.Sprintf("task %s of stage %q is not deterministic although the job declares it to be, or a node is broken, and %s:",
-		k, v.manifest.Stages[k.Stage].Name, why)
+	text := fmt.Sprintf("%s is not deterministic although the job declares it to be, or a node is broken, and %s:",
+		member.TaskSubject(v.manifest, k), why)
 	for _, e := range v.ledger.tasks.get(k).receipts {
 		text += fmt.Sprintf(" node %s gave %s;", e.open.Worker, e.open.Result)
 	}

@@ -73,7 +73,7 @@ func (a *auction) whyRefused(stage int, asked []Node) wait {
 	if a.tickets.place() > 0 {
 		return wait{"queued; " + reasons, protocol.CauseOther}
 	}
-	text := fmt.Sprintf("no live node accepts tasks of stage %q now: %s", a.plan.Manifest.Stages[stage].Name, reasons)
+	text := fmt.Sprintf("no live node accepts tasks of %s now: %s", member.StageSubject(a.plan.Manifest, stage), reasons)
 	return wait{text, protocol.CauseNoNode}
 }
 

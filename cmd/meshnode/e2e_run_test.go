@@ -73,7 +73,7 @@ func checkFailures(a *workspace, in string) {
 	}
 	a.file("many/3.txt", "bad\n")
 	_, errout, status := a.run(append([]string{"run"}, many...)...)
-	if status != 1 || !strings.Contains(errout, "many/3.txt: task 0/3 of stage") || !strings.Contains(errout, "exit status 1") {
+	if status != 1 || !strings.Contains(errout, "many/3.txt: task 0/3 failed on node") || !strings.Contains(errout, "exit status 1") {
 		a.t.Errorf("one bad file: status %d, %q", status, errout)
 	}
 	job := strings.Fields(errout[strings.Index(errout, "meshnode: job "):])[2]

@@ -27,7 +27,7 @@ func WhyPaused(nodes []Node, m *protocol.Manifest, stage int) string {
 	if len(paused) == 0 {
 		return ""
 	}
-	return fmt.Sprintf("stage %q waits for a node to resume: %s", m.Stages[stage].Name, Reasons(paused, func(*Node) string { return PauseRefusal }))
+	return fmt.Sprintf("%s waits for a node to resume: %s", StageSubject(m, stage), Reasons(paused, func(*Node) string { return PauseRefusal }))
 }
 
 // maxReasons is the number of nodes that Reasons lists.

@@ -38,7 +38,7 @@ func (s *Service) Retry(ctx context.Context, id protocol.CID, spec api.RetrySpec
 		return api.Retried{}, fmt.Errorf("%w: job %s is a schedule, whose runs cannot be repeated; submit its script without --cron", api.ErrInput, id)
 	}
 	if !j.state.State.Ended() {
-		return api.Retried{}, fmt.Errorf("%w: it is %s, and only a job that has ended can be retried", api.ErrNotFinished, j.state.State)
+		return api.Retried{}, fmt.Errorf("%w: only a job that has ended can be retried", api.ErrNotFinished)
 	}
 	if spec.Resume == nil || *spec.Resume {
 		s.stoppedRuns(ctx, j) // waits for them, because a script may save a last checkpoint in its grace period

@@ -58,7 +58,7 @@ func (c *Client) Finished(ctx context.Context, job protocol.CID) (protocol.JobSt
 	case s.State == protocol.StateFailed || s.State == protocol.StateCancelled:
 		return s, fmt.Errorf("%w: %s", api.ErrJobFailed, s.Error)
 	case !s.Root.Defined():
-		return s, fmt.Errorf("%w: it is %s, %d of %d tasks are done", api.ErrNotFinished, s.State, s.Done, s.Total)
+		return s, fmt.Errorf("%w: %d of %d tasks are done", api.ErrNotFinished, s.Done, s.Total)
 	}
 	return s, nil
 }

@@ -141,6 +141,20 @@ func reasons(nodes []scheduler.Node, needs protocol.Needs) string {
 	return scheduler.Reasons(nodes, func(n *scheduler.Node) string { return n.Assess(needs).Reason })
 }
 
+// lacks returns what a few of the nodes lack for a stage. It prefers workers, because a lab may have many laptops that
+// only submit, and they are not meant to run anything.
+func lacks(nodes []scheduler.Node, m *protocol.Manifest, stage int) []protocol.Lack {
+	var workers, others []scheduler.Node
+	for _, n := range nodes {
+		if n.NoWork {
+			others = append(others, n)
+		} else {
+			workers = append(workers, n)
+		}
+	}
+	return scheduler.Lacks(slices.Concat(workers, others), m, stage)
+}
+
 // errTooFewNodes reports that too few nodes can run a stage of a job that is verified or has ranks.
 func errTooFewNodes(m *protocol.Manifest, nodes []scheduler.Node, stage int) error {
 	needs := scheduler.NeedsOf(m, stage)
@@ -148,12 +162,12 @@ func errTooFewNodes(m *protocol.Manifest, nodes []scheduler.Node, stage int) err
 	if len(others) > 0 {
 		why = reasons(others, needs)
 	}
-	detail := fmt.Sprintf("stage %q needs %d different nodes to verify its results, but only %d can run it: %s",
-		m.Stages[stage].Name, m.Policy.Quorum(), len(nodes)-len(others), why)
+	detail := fmt.Sprintf("%s needs %d different nodes to verify its results, but only %d can run it: %s",
+		scheduler.StageSubject(m, stage), m.Policy.Quorum(), len(nodes)-len(others), why)
 	if needs.Ranks > 0 {
 		detail = fmt.Sprintf("the script needs %d nodes at once, but only %d can run it: %s", needs.Ranks, len(nodes)-len(others), why)
 	}
-	return protocol.WithLacks(cause.WithDetail(api.ErrNoCapableNode, detail), scheduler.Lacks(others, m, stage)...)
+	return protocol.WithLacks(cause.WithDetail(api.ErrNoCapableNode, detail), lacks(others, m, stage)...)
 }
 
 // checkRemotely fails unless other regions can run the stages that no local node can. A region knows its members
@@ -181,8 +195,11 @@ func checkRemotely(ctx context.Context, c *cluster.Cluster, m *protocol.Manifest
 		if largest := scheduler.LargestOffer(nodes, needs); largest != "" {
 			why += "; " + largest
 		}
-		err := cause.WithDetail(api.ErrNoCapableNode, fmt.Sprintf("stage %q: %s", m.Stages[stage].Name, why))
-		return protocol.WithLacks(err, scheduler.Lacks(nodes, m, stage)...)
+		if scheduler.NamesStage(m, stage) {
+			why = scheduler.StageSubject(m, stage) + ": " + why
+		}
+		err := cause.WithDetail(api.ErrNoCapableNode, why)
+		return protocol.WithLacks(err, lacks(nodes, m, stage)...)
 	}
 	return nil
 }

@@ -260,7 +260,7 @@ func commit(ctx context.Context, c *cluster.Cluster, replicas *replica.Service, 
 	if h.Why() == "" { // none was left to ask
 		return errNoCoordinator(c)
 	}
-	return unconfirmedError{fmt.Errorf("no steward accepted the job: %s", h.Why())}
+	return unconfirmedError{fmt.Errorf("no coordinator accepted the job: %s", h.Why())}
 }
 
 // maxNamed bounds the nodes that an error names.

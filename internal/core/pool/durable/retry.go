@@ -36,7 +36,7 @@ func (s *Service) Retry(ctx context.Context, j *Job, name string) (out api.Retri
 	case err != nil:
 		return out, err
 	case !st.State.Ended():
-		return out, fmt.Errorf("%w: it is %s, and only a job that has ended can be retried", api.ErrNotFinished, st.State)
+		return out, fmt.Errorf("%w: only a job that has ended can be retried", api.ErrNotFinished)
 	case st.State == protocol.StateFinal && st.Unwell == 0:
 		return out, fmt.Errorf("%w: it has a value, so there is nothing to retry", api.ErrEnded)
 	}

@@ -83,7 +83,7 @@ func explainStatus(code int) string {
 	case code == statusCannotExecute:
 		return " (found, but it cannot be executed)"
 	case code == statusNotFound:
-		return " (a command was not found on this node)"
+		return " (a command or a library was not found on this node)"
 	case code > 128 && code <= 128+64:
 		return fmt.Sprintf(" (a process was killed by a signal: %v)", syscall.Signal(code-128))
 	}
