@@ -171,9 +171,9 @@ func eachDetached(t *testing.T, a, b *process) {
 		t.Errorf("job wait: status %d: %s", status, errout)
 	}
 	for _, c := range []struct{ args, want string }{
-		{"ls --limit 1", `ended \(1 command failed\) +3/3 `},
-		{"status " + job, `(?s)state +ended \(1 command failed\).*3 of 3 done, 1 failed`},
-		{"explain " + job, `(?s)\(1 command failed\): 3 of 3 commands done.*0 each +3 +3 +3 +1\n`},
+		{"ls --limit 1", `failed \(1 of 3 commands\) +3/3 `},
+		{"status " + job, `(?s)state +failed \(1 of 3 commands\).*3 of 3 done, 1 failed`},
+		{"explain " + job, `(?s)\(1 of 3 commands\): 3 of 3 commands done.*FAILED\n3 +3 +3 +1\n`},
 		{"explain " + job + " each/1", `Now: done .*the command failed on `},
 	} {
 		if out := b.must(strings.Fields("job " + c.args)...); !regexp.MustCompile(c.want).MatchString(out) {

@@ -40,6 +40,8 @@ func TestReplacedLaptopKeepsItsJobs(t *testing.T) {
 	}
 	mentions(t, replacement.must("job", "ls", "--mine"), "wiki", "nightly")
 	wantText(t, "a colleague's jobs", strings.TrimSpace(colleague.must("job", "ls", "--mine", "--json")), "[]")
+	replacement.fails(2, schedule, "job", "cancel", "--name", "night*")
+	server.fails(0, "none of your open jobs", "job", "cancel", "--name", "night*", "--yes")
 
 	mentions(t, colleague.must("member", "owner", "ada"), "another machine of ada")
 	server.fails(1, "only a machine of ada", "member", "accept", colleague.id())

@@ -157,6 +157,8 @@ func submitRefuses(t *testing.T, a *process) {
 
 	write(t, filepath.Join(dir, "imports.sh"), "echo ModuleNotFoundError >&2; exit 1")
 	a.expect(dir, 127, "lacks a program", "submit", "--wait", "--", "no-such-program")
+	a.expect(dir, 127, "cannot load the shared library libone.so", "submit", "--wait", "--",
+		"echo './main: error while loading shared libraries: libone.so: cannot open shared object file' >&2; exit 127")
 	a.expect(dir, 1, "--python-env active", "submit", "--wait", "imports.sh")
 	a.expect(dir, 0, `no node is named "nope"`, "submit", "--dry-run", "--on", "b,nope", "imports.sh")
 	newest := a.expect(dir, 0, "--gpus is passed to the script", "submit", "imports.sh", "--gpus=1")

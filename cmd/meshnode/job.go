@@ -3,7 +3,6 @@ package main
 import (
 	"cmp"
 	"errors"
-	"fmt"
 	"io"
 	"os"
 
@@ -11,18 +10,12 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/cause"
-	"github.com/meshnode/meshnode/internal/base/quantity"
-	"github.com/meshnode/meshnode/internal/base/termtext"
-	"github.com/meshnode/meshnode/internal/cli/args/resolve"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/jobs/result"
 	"github.com/meshnode/meshnode/internal/cli/jobs/submit"
 	"github.com/meshnode/meshnode/internal/cli/ui/advice"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
-	"github.com/meshnode/meshnode/internal/core/job/jobname"
 	"github.com/meshnode/meshnode/internal/frontend/receive"
-	"github.com/meshnode/meshnode/internal/server/localapi/route"
-	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -30,8 +23,8 @@ func newJob(a *app) *cobra.Command {
 	return a.define(command{
 		use:   "job",
 		short: "List jobs, get their logs and results, or cancel them",
-		details: `These commands work from any node, even if the submitter is offline. JOB is a job's ID, a
-prefix of the ID, its name (--name), or MEMBER/NAME. A name means your own newest such job.
+		details: `These commands work from any node, even if the submitter is offline. JOB is a job's ID, the
+start or end of it, its name (--name), or MEMBER/NAME. A name means your own newest such job.
 If you have none and removed none, it means another member's. If several members have one,
 the commands that change the job or use its files refuse. For a service or a schedule, a
 name prefers a version that has not ended.`,
@@ -78,7 +71,11 @@ func newJobResult(a *app) *cobra.Command {
 	var out result.Output
 	fetch := func(x *invocation, job protocol.CID) error {
 		var output io.Writer = x.out
-		if x.json || out.DryRun {
+		if x.json && !out.HasLocalFiles() {
+			if err := checkHasValue(x, job); err != nil {
+				return err
+			}
+		} else if x.json || out.DryRun {
 			output = io.Discard
 			out.List = func(changes receive.Changes) error { return printChanges(x, changes) }
 		}
@@ -91,8 +88,8 @@ func newJobResult(a *app) *cobra.Command {
 	cmd := a.define(command{
 		use:   "result JOB",
 		short: "Print or save a job's result",
-		details: `An --out file is replaced only once the whole result has arrived. A provisional result,
-which is not fully replicated yet, comes with a warning.
+		details: `An --out file is replaced only once the whole result has arrived. A result that is not fully
+replicated yet comes with a warning. The value of a durable call is printed as JSON.
 
 For a job of meshnode submit or each, the result is the commands' output in order. While
 the job runs, it is the output of those that have finished. The exit status is 1 if any
@@ -113,6 +110,8 @@ meshnode job result JOB --node laptop --files other`,
 		verbatim: true,
 		json:     true,
 		run: func(x *invocation) error {
+			saves := out.Files != "" || out.Path != ""
+			takesPart := out.Node != "" || out.Partial
 			switch {
 			case out.Parts && out.Path == "":
 				return x.usagef("--parts creates a folder: name it with --out")
@@ -128,8 +127,8 @@ meshnode job result JOB --node laptop --files other`,
 				return x.usagef("--force applies only to --files")
 			case out.DryRun && (!out.HasLocalFiles() || out.Path != ""):
 				return x.usagef("--dry-run lists what would change in a local directory: name one with --files, and omit --out")
-			case x.json && !out.HasLocalFiles():
-				return x.usagef("--json lists what changes in a local directory: name one with --files")
+			case x.json && !out.HasLocalFiles() && (saves || takesPart):
+				return x.usage(errJSONResult)
 			}
 			out.Remote = &x.remote
 			return cmp.Or(out.Check(), out.CheckBucket(x.ctx))
@@ -155,114 +154,20 @@ meshnode job result JOB --node laptop --files other`,
 	return cmd
 }
 
+var errJSONResult = errors.New("--json prints the value of a durable call, or lists what changes in a local directory: name one with --files")
+
+// checkHasValue fails unless a job's result can be printed as JSON.
+func checkHasValue(x *invocation, job protocol.CID) error {
+	st, err := x.node.JobStatus(x.ctx, job)
+	if err == nil && !result.HasValue(st) {
+		return x.usage(errJSONResult)
+	}
+	return err
+}
+
 func printChanges(x *invocation, changes receive.Changes) error {
 	if x.json {
 		return render.JSON(x.out, changes)
 	}
 	return result.PrintChanges(x.out, changes)
-}
-
-func newJobCancel(a *app) *cobra.Command {
-	var task string
-	cmd := a.define(command{
-		use:   "cancel JOB...",
-		short: "Cancel jobs, or one task",
-		details: `The job's submitter and any admin may cancel it. A job that has already ended is not
-affected. The finished tasks of an array stay available to job result --partial and job
-retry, and job result --files fetches what a stopped script had written. If one job
-cannot be cancelled, the others still are, and the exit status is 1.
-
-If you have no job of a name, removed none, and only one other member has one, the name
-means that member's. On a terminal, you are asked first; MEMBER/NAME avoids the question.`,
-		example: "meshnode job cancel JOB\nmeshnode job cancel train evaluate\nmeshnode job cancel sweep --task 17",
-		args:    atLeast(1, "one or more jobs"),
-		onNode: func(x *invocation) error {
-			return changeJobs(x, "cancel", func(text string, job protocol.CID) error { return cancelJob(x, text, job, task) })
-		},
-	})
-	cmd.Flags().StringVar(&task, "task", "", "cancel only this task of submit or each: an index of an array, STAGE/INDEX, or a schedule's next run with next")
-	return cmd
-}
-
-func cancelJob(x *invocation, text string, job protocol.CID, task string) (err error) {
-	if x.changed("task") {
-		err = route.CancelTask.Call(x.ctx, x.node, route.Task{Job: job, Name: task})
-	} else {
-		err = x.node.Cancel(x.ctx, job)
-	}
-	switch {
-	case errors.Is(err, node.ErrEnded):
-		return cause.WithHint(err, "see how it ended with: "+x.Command()+" job status "+job.String())
-	case err == nil && len(x.args) > 1:
-		fmt.Fprintln(os.Stderr, "cancelled", termtext.Printable(text))
-	case err == nil:
-		fmt.Fprintln(os.Stderr, "cancelled")
-	}
-	if err == nil && !x.changed("task") {
-		if err := noteOtherVersions(x, job); err != nil {
-			fmt.Fprintf(os.Stderr, "meshnode: warning: cannot tell whether another job of that name still runs: %v\n", err)
-		}
-	}
-	return err
-}
-
-// noteOtherVersions names the versions of a service or schedule that outlast a canceled one.
-func noteOtherVersions(x *invocation, job protocol.CID) error {
-	canceled, err := x.node.JobStatus(x.ctx, job)
-	if err != nil || !jobname.HasVersions(canceled) {
-		return err
-	}
-	versions, err := resolve.OpenVersions(x.ctx, x.node, canceled.Name)
-	for _, st := range versions {
-		if st.Job != job {
-			fmt.Fprintln(os.Stderr, "meshnode: "+render.StillRuns(st, x.names(), x.Command()))
-		}
-	}
-	return err
-}
-
-func newJobRemove(a *app) *cobra.Command {
-	return a.define(command{
-		use:   "rm JOB...",
-		short: "Remove ended jobs and free their space",
-		details: `A job's result, logs and inputs become garbage on all nodes, unless a path, a pin or another
-job needs them. Garbage is collected automatically, or at once by meshnode gc --all.
-
-The job's submitter and any admin may remove it. Cancel a running job first. If one job
-cannot be removed, the others still are, and the exit status is 1.
-
-If you have no job of a name, removed none, and only one other member has one, the name
-means that member's. On a terminal, you are asked first; MEMBER/NAME avoids the question.`,
-		example: "meshnode job rm train\nmeshnode job rm train train-retry1 && meshnode gc --all",
-		args:    atLeast(1, "one or more jobs"),
-		json:    true,
-		onNode: func(x *invocation) error {
-			all, unconfirmed := []node.RemovedJob{}, 0
-			failed := changeJobs(x, "remove", func(_ string, job protocol.CID) error {
-				removed, err := route.RemoveJob.Call(x.ctx, x.node, job)
-				if errors.Is(err, node.ErrNotFinished) {
-					err = cause.Reword(err, fmt.Sprintf("job %s has not ended, so it cannot be removed", job))
-					return cause.WithHint(err, "cancel it first with: "+x.Command()+" job cancel "+job.String())
-				} else if err == nil {
-					all, unconfirmed = append(all, removed), max(unconfirmed, removed.Unconfirmed)
-				}
-				return err
-			})
-			if x.ctx.Err() != nil {
-				return failed
-			}
-			if x.json {
-				return errors.Join(failed, render.JSON(x.out, all))
-			}
-			if len(all) > 0 {
-				fmt.Fprintf(os.Stderr, "removed %s\n", quantity.Count(len(all), "job"))
-				fmt.Fprintf(os.Stderr, "each node frees the space by itself, or at once with: %s gc --all\n", x.Command())
-			}
-			if unconfirmed > 0 {
-				fmt.Fprintf(os.Stderr, "%s did not confirm; a node that is offline or runs an older "+
-					"release frees its copies when it is back or updated\n", quantity.Count(unconfirmed, "node"))
-			}
-			return failed
-		},
-	})
 }

@@ -55,6 +55,33 @@ func (x *invocation) describeBriefly(st node.JobStatus) brief.Job {
 	if overview.InProgress(st) {
 		queries.Go(func() { j.Script = overview.ReadScript(ctx, x.node, st.Job, overview.Script{}) })
 	}
+	x.askForSetbacks(ctx, &queries, &j)
+	queries.Wait()
+	return j
+}
+
+// setbacks returns the rows of brief.Job.Setbacks for a full status.
+func (x *invocation) setbacks(st node.JobStatus, names render.Names) render.Facts {
+	j := brief.Job{Status: st, Names: names, Program: x.Command()}
+	ctx, cancel := context.WithTimeout(x.ctx, briefTimeout)
+	defer cancel()
+
+	var queries sync.WaitGroup
+	x.askForSetbacks(ctx, &queries, &j)
+	queries.Wait()
+	return j.Setbacks()
+}
+
+// askForSetbacks starts the queries for a job's lost runs, its attempts and its files.
+func (x *invocation) askForSetbacks(ctx context.Context, queries *sync.WaitGroup, j *brief.Job) {
+	st := j.Status
+	if st.Service == nil { // it counts its restarts, and stops replicas in its normal course
+		queries.Go(func() {
+			history, _ := x.node.Explain(ctx, st.Job, "")
+			j.Lost = recap.LostRuns(history.Events)
+		})
+	}
+	queries.Go(func() { j.Attempts = recap.ReadAttempts(ctx, x.node, st) })
 	if overview.IsOneScript(st) && st.State.Ended() {
 		queries.Go(func() {
 			report, err := recap.FindReport(ctx, x.node, st.Job)
@@ -66,8 +93,6 @@ func (x *invocation) describeBriefly(st node.JobStatus) brief.Job {
 			}
 		})
 	}
-	queries.Wait()
-	return j
 }
 
 // latestRetry returns the newest job that retries an ended one, or the zero CID.

@@ -4,7 +4,9 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"io"
 	"maps"
+	"os"
 	"slices"
 	"strings"
 	"time"
@@ -16,7 +18,6 @@ import (
 	"github.com/meshnode/meshnode/internal/base/quantity"
 	"github.com/meshnode/meshnode/internal/base/termtext"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
-	"github.com/meshnode/meshnode/internal/core/job/jobquery"
 	"github.com/meshnode/meshnode/internal/core/job/overview"
 	"github.com/meshnode/meshnode/internal/frontend/starttime"
 	"github.com/meshnode/meshnode/internal/server/localapi/route"
@@ -29,8 +30,9 @@ const jobsShown = 500
 
 // jobListing holds the options of job ls.
 type jobListing struct {
+	selection jobSelection
 	query     api.JobQuery
-	all, mine bool
+	all       bool
 	since     string
 }
 
@@ -43,13 +45,15 @@ func newJobList(a *app) *cobra.Command {
 		details: `The list has the newest 500 jobs and all older ones that have not ended, except a backlog
 of calls, or with --json all jobs. It covers what live nodes know, and a warning says if
 others may be missing.
-ELAPSED is the time from the submission to the end, and includes any wait.
+ELAPSED is the time from the submission to the end, and includes any wait. On a terminal,
+JOB is the end of the ID, and columns that do not fit are left out. A pipe gets everything.
 
---state takes open, ended, succeeded, failed, or any state that job ls or top shows. A job
-that ended with a failed command counts as failed. Filters apply before --limit.`,
+--state takes open, ended, or any state that the list shows. A job that ended with a failed
+command has failed. Filters apply before --limit.`,
 		example: `meshnode job ls
 meshnode job ls --limit 10
 meshnode job ls --mine --state failed --since 7d
+meshnode job ls --name 'sweep-*'
 meshnode job ls --state running --json | jq -r '.[].job'`,
 		json:   true,
 		check:  l.check,
@@ -57,8 +61,7 @@ meshnode job ls --state running --json | jq -r '.[].job'`,
 	})
 	cmd.Flags().IntVar(&l.query.Limit, "limit", jobsShown, "number of jobs to list")
 	cmd.Flags().BoolVar(&l.all, "all", false, "list all jobs")
-	cmd.Flags().BoolVar(&l.mine, "mine", false, "list only the jobs of this node, or of its owner's machines")
-	cmd.Flags().StringSliceVar(&l.query.States, "state", nil, "list only the jobs in one of these states, such as open or failed,cancelled")
+	l.selection.addFlags(cmd, "list")
 	cmd.Flags().StringVar(&l.since, "since", "", "leave out the jobs that ended before this time, such as 2h, 7d or 2030-01-31")
 	return cmd
 }
@@ -70,8 +73,6 @@ func (l *jobListing) check(x *invocation) (err error) {
 		return fmt.Errorf("--limit must be positive, not %d", l.query.Limit)
 	case l.all && x.changed("limit"):
 		return errors.New("--all and --limit cannot be combined")
-	case x.changed("state") && len(l.query.States) == 0:
-		return errors.New("--state must not be empty")
 	case l.all, x.json && !x.changed("limit"):
 		l.query.Limit = 0
 	}
@@ -82,22 +83,11 @@ func (l *jobListing) check(x *invocation) (err error) {
 			return fmt.Errorf("--since %q: %w", l.since, err)
 		}
 	}
-	_, err = jobquery.Parse(l.query)
-	return err
+	return l.selection.check(x)
 }
 
 func (l *jobListing) run(x *invocation) error {
-	if l.mine {
-		self, err := x.node.Status(x.ctx)
-		if err != nil {
-			return err
-		}
-		l.query.Person = self.Person
-		if self.Person == "" {
-			l.query.Submitter = self.ID
-		}
-	}
-	found, err := x.node.FindJobs(x.ctx, l.query)
+	found, err := l.selection.find(x, l.query)
 	if err != nil {
 		return err
 	}
@@ -109,7 +99,7 @@ func (l *jobListing) run(x *invocation) error {
 	if x.json {
 		err = render.JSON(x.out, shown)
 	} else {
-		err = x.table(jobRows(shown, ownerNames(x, shown), time.Now()))
+		err = printJobs(x, x.out, render.Width(os.Stdout), shown)
 	}
 	if err == nil {
 		noteMissingJobs(x, found, len(found.Jobs)-len(shown)+found.Backlog)
@@ -143,6 +133,11 @@ func noteMissingJobs(x *invocation, list node.JobList, open int) {
 	case list.Older > 0 && !list.Cut && !x.json:
 		fmt.Fprintf(x.stderr, "There are older jobs. List all with: %s job ls --all\n", x.Command())
 	}
+	warnOfGaps(x, list)
+}
+
+// warnOfGaps warns if a list may lack jobs that its query selects.
+func warnOfGaps(x *invocation, list node.JobList) {
 	if list.Cut {
 		fmt.Fprintln(x.stderr, "meshnode: warning: the list is too long and lacks the oldest jobs; narrow it with --mine or --state")
 	}
@@ -168,17 +163,52 @@ func uncovered(list node.JobList) string {
 // maxWaitingShown is the length to which a table cuts the reason for a wait.
 const maxWaitingShown = 80
 
-func jobRows(jobs []node.JobStatus, names render.Names, now time.Time) [][]string {
-	rows := [][]string{{"JOB", "NAME", "STATE", "TASKS", "STARTED", "OWNER", "WHERE", "LONGEST TASK", "ELAPSED", "WAITING"}}
+// shortIDLength is how much of the end of a job's ID a terminal shows. Every command takes that for the job.
+const shortIDLength = 8
+
+var jobColumns = []render.Column{
+	{Title: "JOB"},
+	{Title: "NAME"},
+	{Title: "STATE"},
+	{Title: "TASKS", Dispensable: 1},
+	{Title: "SUBMITTED", Dispensable: 5},
+	{Title: "OWNER", Dispensable: 3},
+	{Title: "WHERE", Dispensable: 4},
+	{Title: "LONGEST TASK", Dispensable: 6},
+	{Title: "ELAPSED", Dispensable: 2},
+	{Title: "WAITING"},
+}
+
+// printJobs prints a table of jobs that fits a terminal. If width is 0, it prints all columns and whole IDs.
+func printJobs(x *invocation, w io.Writer, width int, jobs []node.JobStatus) error {
+	rows := jobRows(jobs, ownerNames(x, jobs), time.Now(), width > 0)
+	if width == 0 {
+		titles := render.Map(jobColumns, func(c render.Column) string { return c.Title })
+		return render.Table(w, append([][]string{titles}, rows...))
+	}
+	_, err := fmt.Fprintln(w, strings.Join(render.Fit(jobColumns, rows, width), "\n"))
+	return err
+}
+
+// jobRows returns the cells of jobColumns.
+func jobRows(jobs []node.JobStatus, names render.Names, now time.Time, isNarrow bool) (rows [][]string) {
 	reasons := map[string]string{} // a queue repeats a few, and finding the names in them is slow
 	for _, st := range jobs {
 		if reasons[st.Waiting] == "" {
 			reason, _ := render.Waiting(st, names)
+			if isNarrow {
+				reason = overview.WithoutJobIDs(reason)
+			}
 			reasons[st.Waiting] = render.OrDash(ansi.Truncate(overview.WithJobNames(reason), maxWaitingShown, "..."))
 		}
 		s := render.Summarize(st)
+		id, state := st.Job.String(), s.State
+		if isNarrow {
+			id = id[max(0, len(id)-shortIDLength):]
+			state = s.ShortState
+		}
 		rows = append(rows, []string{
-			st.Job.String(), render.JobTitle(st), s.State, s.Fraction, render.Time(st.Started),
+			id, render.JobTitle(st), state, s.Fraction, render.Time(st.Started),
 			names.Owner(st.Owner()), render.JobWhere(st, names), render.JobRunTime(st), render.JobElapsed(st, now),
 			cmp.Or(silenceNote(st, names), nextRunNote(st), reasons[st.Waiting]),
 		})

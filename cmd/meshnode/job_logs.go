@@ -17,6 +17,7 @@ import (
 	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/jobs/enter"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
+	"github.com/meshnode/meshnode/internal/core/job/jobquery"
 	"github.com/meshnode/meshnode/internal/core/job/overview"
 	"github.com/meshnode/meshnode/internal/frontend/notice"
 	"github.com/meshnode/meshnode/internal/server/localapi"
@@ -60,6 +61,7 @@ task ran twice, the heading marks the run that does not count.`,
 				left := overview.LeftOutOfFailed(st)
 				notice.PrintLeftOut(x.stderr, left) // first, because a log ends with its error
 				p.owesLeftOut = len(left) == 0
+				p.ofCommands = st.Commands
 				p.omitsTasks = overview.IsOneScript(st) && task == "" && render.IsTerminal(os.Stdout)
 			}
 			if x.changed("rank") {
@@ -84,6 +86,9 @@ task ran twice, the heading marks the run that does not count.`,
 // discardedLabel marks the heading of a run that is not its task's outcome.
 const discardedLabel = ", does not count"
 
+// assemblyStage is the name of the stages that the mesh adds to assemble a result.
+const assemblyStage = string(protocol.ConcatStage)
+
 // logPrinter prints log entries.
 type logPrinter struct {
 	w      io.Writer
@@ -94,6 +99,7 @@ type logPrinter struct {
 	names  render.Names
 	note   io.Writer // for messages other than logs
 
+	ofCommands  bool // the job runs commands, so its user has named no stage
 	omitsTasks  bool // the job is one script, and a person reads its log
 	owesLeftOut bool // the job may still fail, and what it was sent without has not been printed
 }
@@ -102,6 +108,10 @@ func printLogs(ctx context.Context, c *localapi.Client, job protocol.CID, p logP
 	printed, discarded := 0, 0
 	show := func(e node.LogEntry) error {
 		if !p.wants(e.Task, e.Stage) || p.failed && !hasFailed(e) {
+			return nil
+		}
+		isRoutineAssembly := e.Stage == assemblyStage && e.Log == "" && e.Failed == ""
+		if isRoutineAssembly && !p.json && p.task == "" {
 			return nil
 		}
 		if p.failed && e.Discarded {
@@ -158,9 +168,14 @@ func (p logPrinter) wants(task, stage string) bool {
 
 // heading names a run. Its worker is the node of the first rank.
 func (p logPrinter) heading(task, stage, worker string) string {
-	subject := fmt.Sprintf("== task %s (%s)", task, termtext.Printable(stage))
-	if p.omitsTasks {
+	subject := "== task " + task
+	switch {
+	case p.omitsTasks:
 		subject = "== run"
+	case stage == assemblyStage:
+		subject += " (" + jobquery.StageLabel(protocol.ConcatStage, stage) + ")"
+	case !p.ofCommands:
+		subject += " (" + termtext.Printable(stage) + ")"
 	}
 	if p.rank != nil && *p.rank > 0 {
 		return fmt.Sprintf("%s, rank %d", subject, *p.rank)
@@ -247,10 +262,6 @@ func followLogs(ctx context.Context, c *localapi.Client, job protocol.CID, p log
 		ended, _ := c.JobStatus(ctx, job) // the log is valid without it
 		notice.PrintLeftOut(p.note, overview.LeftOutOfFailed(ended))
 	}
-	if st.State == protocol.StateFinal {
-		fmt.Fprintln(p.note, "the job", render.JobPredicate(st))
-	} else {
-		fmt.Fprintln(p.note, "the job has ended:", render.JobState(st))
-	}
+	fmt.Fprintln(p.note, "the job", render.JobPredicate(st))
 	return nil
 }

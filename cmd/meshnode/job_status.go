@@ -32,11 +32,11 @@ func newJobStatus(a *app) *cobra.Command {
 		use:   "status JOB",
 		short: "Show how a job is doing, and what to do next",
 		details: `On a terminal, status says what ran, where, and how it ended or why it waits. With --verbose
-or in a pipe, it also covers the job's tasks, workers and coordinators (stewards).
+or in a pipe, it also covers the job's tasks, workers and coordinators.
 
-A job is pending, running, provisional (finished but not fully replicated), succeeded,
-ended (with failed commands), failed or cancelled. In JSON, both succeeded and ended are
-final. For its history, use meshnode job explain.`,
+A job is scheduled, waiting, running, silent (its nodes do not answer), finishing (its result
+is being replicated), succeeded, failed or cancelled. JSON has other states: there, a job
+with failed commands is final. For a job's history, use meshnode job explain.`,
 		example: "meshnode job status JOB\nmeshnode job status JOB --verbose\nmeshnode job status JOB --json | jq .workers",
 		args:    exactly(1, "one job"),
 		json:    true,
@@ -56,7 +56,7 @@ final. For its history, use meshnode job explain.`,
 			notice.PrintLeftOut(x.stderr, overview.LeftOutOfFailed(st))
 			known := x.names()
 			d := render.Describe(st, known)
-			rows := jobFacts(st, d, known)
+			rows := append(jobFacts(st, d, known), x.setbacks(st, known)...)
 			if d.SoleTask != "" { // say where it runs
 				if e, err := x.node.Explain(x.ctx, st.Job, d.SoleTask); err == nil && e.Now.State == "running" && e.Now.Text != "" {
 					rows = append(rows, []string{"now", known.Replace(e.Now.Text)})
@@ -123,7 +123,7 @@ func jobFacts(st node.JobStatus, d render.Description, known render.Names) [][]s
 		rows.Add("owner", st.Person)
 	}
 	rows.Add("submitter", known.Of(st.Submitter))
-	rows.Add("started", render.Time(st.Started))
+	rows.Add("submitted", render.Time(st.Started))
 	rows.Add("finished", render.Time(st.Finished))
 	rows = append(rows, d.Result...)
 	rows = append(rows, policyFacts(st, d, known)...)
@@ -167,9 +167,7 @@ func jobFacts(st node.JobStatus, d render.Description, known render.Names) [][]s
 		rows.Add("session", fmt.Sprintf("%s: %s in task %s, since %s",
 			known.Of(s.Member), termtext.Printable(string(s.Kind)), termtext.Printable(s.Task), render.Time(&s.Since)))
 	}
-	for i, id := range st.Stewards {
-		rows.Add("steward "+strconv.Itoa(i), known.Of(id))
-	}
+	rows.Add("coordinators", known.List(st.Stewards))
 	if overview.IsOneScript(st) && len(st.Nodes) > 0 { // the task that assembles its result would look like a second run
 		return rows
 	}
@@ -295,7 +293,7 @@ such as 0/17 or map/17, or an index of an array.`,
 			}
 			e, err := x.node.Explain(x.ctx, job, task)
 			if errors.Is(err, node.ErrUnknownTask) {
-				return cause.WithHint(err, "see the job's stages with: "+x.Command()+" job explain "+job.String())
+				return cause.WithHint(err, "see the job's tasks with: "+x.Command()+" job explain "+job.String())
 			}
 			if err != nil || x.json {
 				return x.printJSON(e, err)

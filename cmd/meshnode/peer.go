@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"path"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -35,8 +36,8 @@ func newPeerList(a *app) *cobra.Command {
 		aliases: []string{"list"},
 		short:   "List nodes and their load",
 		details: `The local node is marked with *. STATE is alive, suspect, dead, left, or away (offline for
-over ten minutes, or since this node started). LOAD shows running and queued tasks over
-slots, as in 3+5/4.
+over ten minutes, or since this node started). BUSY shows running tasks over slots,
+as in 3/4, and QUEUED the tasks that wait on the node.
 EXEC shows how native commands run: sandbox, sandbox+net (with the network on request),
 full (--allow-exec) or no. It is yes if that is unknown, as it may be in other regions.
 PERSON, REGION, PORTABLE and LABELS appear only when in use.
@@ -94,7 +95,8 @@ func peerColumns(labelled, wide bool) []peerColumn {
 		{"NAME", render.PeerName},
 		{"PEER", func(p node.Peer) string { return render.ShortID(p.ID) }},
 		{"STATE", render.PeerState},
-		{"LOAD", render.IfOnline(func(p node.Peer) string { return fmt.Sprintf("%d+%d/%d", p.Running, p.Queued, p.Slots) })},
+		{"BUSY", render.IfOnline(func(p node.Peer) string { return fmt.Sprintf("%d/%d", p.Running, p.Slots) })},
+		{"QUEUED", render.IfOnline(func(p node.Peer) string { return strconv.Itoa(p.Queued) })},
 		{"LATENCY", render.IfOnline(render.Latency)},
 		{"STORES", render.IfOnline(stores)},
 		{"VERSION", func(p node.Peer) string { return render.OrDash(p.Version) }},
@@ -120,10 +122,10 @@ func peerRows(peers []node.Peer, wide bool) [][]string {
 		columns = append(columns, peerColumn{"PLATFORM", func(p node.Peer) string { return render.OrDash(strings.Join(p.Platform, ",")) }})
 	}
 	if wide || slices.ContainsFunc(peers, render.UnusualLink) {
-		columns = slices.Insert(columns, 5, peerColumn{"LINK", func(p node.Peer) string { return render.Link(p, peers) }})
+		columns = slices.Insert(columns, 6, peerColumn{"LINK", func(p node.Peer) string { return render.Link(p, peers) }})
 	}
 	if slices.ContainsFunc(peers, func(p node.Peer) bool { return len(p.GPUs)+len(p.Resources) > 0 }) {
-		columns = slices.Insert(columns, 4, peerColumn{"RESOURCES", resourceUse})
+		columns = slices.Insert(columns, 5, peerColumn{"RESOURCES", resourceUse})
 	}
 	if slices.ContainsFunc(peers, func(p node.Peer) bool { return p.Portable }) {
 		columns = slices.Insert(columns, 3, peerColumn{"PORTABLE", portability})

@@ -173,10 +173,16 @@ func scenario(ts *testscript.TestScript, name string) *localtest.Node {
 	case "provisional":
 		st.State, n.Partial = protocol.StateProvisional, true
 		st.Root = n.Store(n.Output)
+	case "call":
+		st.Call, n.Output = &node.CallStatus{}, []byte(`{"sum":3}`+"\n")
+	case "foreign":
+		st.Submitter = second
 	case "lost part":
 		st.State = protocol.StateProvisional
 	case "failed":
 		st.State, st.Error = protocol.StateFailed, "task 0/1 failed on node "+firstPeer+": exit status 3\nbecause\n"
+	case "hostile":
+		st.State, st.Error = protocol.StateFailed, "first\x1b[2J\nsecond\x1b]0;title\a"
 	case "cancelled":
 		st.State = protocol.StateCancelled
 	case "stories":

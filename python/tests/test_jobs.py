@@ -141,7 +141,7 @@ class TestJobs(MeshTest):
             self.assertRegex(line, "^" + pattern)
 
         self.assertEqual(self.command("job", "wait", "faults").returncode, 1)
-        self.assertRegex(self.command("job", "ls").stdout, r"faults +ended \(6 items failed\) +10/10")
+        self.assertRegex(self.command("job", "ls").stdout, r"faults +failed \(6 of 10 items\) +10/10")
         self.assertRegex(self.command("job", "logs", "faults").stdout, "saw 0\nitem 1 failed: Traceback")
         for flags in ((), ("--follow",), ("--json",)):
             self.assertNotIn("reporter:", self.command("job", "logs", "faults", *flags).stdout)

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/core/job/jobquery"
 	"github.com/meshnode/meshnode/internal/core/job/overview"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -29,6 +30,23 @@ func displayedJobs(jobs []api.JobStatus) []api.JobStatus {
 		jobs[i] = displayed(j)
 	}
 	return jobs
+}
+
+// stateWords returns the state of each job for people, by job.
+func stateWords(jobs []api.JobStatus) map[string]string {
+	words := make(map[string]string, len(jobs))
+	for i := range jobs {
+		words[jobs[i].Job.String()] = jobquery.Word(&jobs[i])
+	}
+	return words
+}
+
+func displayedStages(stages []api.StageShare) []api.StageShare {
+	stages = slices.Clone(stages)
+	for i, s := range stages {
+		stages[i].Name = jobquery.StageLabel(s.Kind, s.Name)
+	}
+	return stages
 }
 
 // displayedFindings keeps the IDs in hints, which are commands.

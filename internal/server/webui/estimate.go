@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/core/job/jobquery"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -31,7 +32,7 @@ func estimateRemaining(e api.Explanation, r *runs, now time.Time) string {
 		spent += s.Took
 		switch lacks := s.Tasks - s.Done; {
 		case lacks > 0 && s.Done == 0 && unknown == "":
-			unknown = s.Name
+			unknown = jobquery.StageLabel(s.Kind, s.Name)
 		case lacks > 0 && s.Done > 0:
 			rest += lacks
 			work += time.Duration(lacks) * m

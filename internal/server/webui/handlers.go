@@ -13,6 +13,7 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/termtext"
+	"github.com/meshnode/meshnode/internal/core/job/jobquery"
 	"github.com/meshnode/meshnode/internal/core/job/overview"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -61,6 +62,7 @@ type meshView struct {
 	Forwards map[string][]overview.Forward   `json:"forwards"`
 	Attempts map[string][]api.Attempt        `json:"attempts"`
 	Scripts  map[string]*scriptView          `json:"scripts"`
+	Words    map[string]string               `json:"words"`
 }
 
 func (s *server) mesh(r *http.Request) (any, error) {
@@ -89,6 +91,7 @@ func (s *server) mesh(r *http.Request) (any, error) {
 	}
 	s.addRunningJobs(ctx, &v)
 	v.Scripts = s.scripts(ctx, v.Jobs)
+	v.Words = stateWords(v.Jobs)
 	v.Jobs = displayedJobs(v.Jobs)
 	v.Findings = displayedFindings(v.Findings)
 	return v, nil
@@ -130,7 +133,9 @@ func (s *server) job(r *http.Request, id protocol.CID) (any, error) {
 	}
 	v := rec.view(a, since)
 	v.Script = s.scripts(r.Context(), []api.JobStatus{v.Job})[id.String()]
+	v.Word = jobquery.Word(&v.Job)
 	v.Job = displayed(v.Job)
+	v.Stages = displayedStages(v.Stages)
 	v.Failures = rec.failedCommands(r.Context(), s.querier, v.Job)
 	if usage, known, _ := rec.usage.latest(r.Context(), s.querier); known { // a node of an earlier release has none
 		v.Usage = &usage

@@ -108,6 +108,7 @@ type jobView struct {
 	LeftOut  []string             `json:"left_out"` // the lines that follow a failure
 	Usage    *api.JobUsage        `json:"usage"`    // null until known
 	Script   *scriptView          `json:"script"`   // null unless the job is a single script
+	Word     string               `json:"word"`     // the job's state for people
 
 	Ended   []Run `json:"ended"` // finished runs that the browser has not seen
 	Heard   int   `json:"heard"` // total finished runs; the next value of "since"

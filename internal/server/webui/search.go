@@ -16,6 +16,7 @@ type searchView struct {
 	More       int                    `json:"more"`       // matching jobs that are omitted
 	Unsearched int                    `json:"unsearched"` // older jobs of the state
 	Scripts    map[string]*scriptView `json:"scripts"`
+	Words      map[string]string      `json:"words"`
 }
 
 // search lists the jobs of a state whose name, owner or ID contains a text. Both are optional.
@@ -39,6 +40,7 @@ func (s *server) search(r *http.Request) (any, error) {
 		}
 	}
 	v.Scripts = s.scripts(r.Context(), v.Jobs)
+	v.Words = stateWords(v.Jobs)
 	return v, nil
 }
 

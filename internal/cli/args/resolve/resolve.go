@@ -69,7 +69,8 @@ func File(ctx context.Context, c *localapi.Client, text string) (protocol.CID, e
 	case err != nil:
 		return "", err
 	case !result.Available(st):
-		return "", cause.WithHint(fmt.Errorf("job %s is %s and has no result", job, st.State), "wait for it with: meshnode job wait "+job.String())
+		return "", cause.WithHint(fmt.Errorf("job %s %s and has no result", job, render.JobPredicate(st)),
+			"wait for it with: meshnode job wait "+job.String())
 	case st.Commands:
 		return "", cause.WithHint(fmt.Errorf("job %s was run by each, so its result is not a single file", job),
 			"store its output with: meshnode job result "+job.String()+" | meshnode fs put - PATH")

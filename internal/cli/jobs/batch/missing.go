@@ -14,6 +14,9 @@ import (
 // prefix separately.
 var notFoundText = regexp.MustCompile(`(?:^|: )([^:\n]+): (?:(?:command |cannot execute: required file )?not found|\S+: bad interpreter)`)
 
+// noLibraryText matches the error of glibc's or musl's loader for a shared library that is missing.
+var noLibraryText = regexp.MustCompile(`(?:error while loading shared libraries:|Error loading shared library) ([^:\s]+): `)
+
 // engines are the programs with which scripts start containers.
 var engines = []string{"apptainer", "singularity", "docker", "podman", "shifter", "enroot"}
 
@@ -28,7 +31,18 @@ func absentProgram(stderr []byte) string {
 	return ""
 }
 
-// missingProgramHint returns what is known about a program that the first failed script has missed, or "".
+// absentLibrary returns the first shared library that a piece of standard error reports as missing, or "".
+func absentLibrary(stderr []byte) string {
+	if !bytes.Contains(stderr, []byte("loading shared librar")) {
+		return ""
+	}
+	if m := noLibraryText.FindSubmatch(stderr); m != nil {
+		return string(m[1])
+	}
+	return ""
+}
+
+// missingProgramHint returns what is known about a program or a library that the first failed script has missed, or "".
 func (w *waiter) missingProgramHint() string {
 	place, remedy := "the worker", "install it there"
 	img := w.job.Spec.Image
@@ -44,6 +58,9 @@ func (w *waiter) missingProgramHint() string {
 		return ""
 	case len(w.lost.Modules.Warnings) > 0:
 		return "a program is missing, probably that of a module; follow the warnings above"
+	case w.stderr.library != "": // the loader exits with the same status as a shell
+		return place + " cannot load the shared library " + termtext.Printable(w.stderr.library) + ": " + remedy +
+			", or send it with --file, and name its directory in the script's LD_LIBRARY_PATH"
 	}
 	hint := place + " probably lacks a program: " + remedy + ", or send it with --file and call it as ./NAME"
 	if w.job.IsProject() { // its files keep their paths

@@ -16,3 +16,15 @@ func TestAbsentProgram(t *testing.T) {
 		}
 	}
 }
+
+func TestAbsentLibrary(t *testing.T) {
+	for stderr, want := range map[string]string{
+		"./main: error while loading shared libraries: libone.so.1: cannot open shared object file\n": "libone.so.1",
+		"Error loading shared library libz.so.1: No such file or directory (needed by ./main)\n":      "libz.so.1",
+		"sh: 1: main: not found\n": "",
+	} {
+		if got := absentLibrary([]byte(stderr)); got != want {
+			t.Errorf("%q: got %q, want %q", stderr, got, want)
+		}
+	}
+}

@@ -289,14 +289,16 @@ const statusNotFound = 127
 // module. It misses a message that is split between two writes, which costs only a hint.
 type importWatcher struct {
 	io.Writer
-	failed bool
-	absent string // the last program that a shell has not found
-	missed missedLines
+	failed  bool
+	absent  string // the last program that a shell has not found
+	library string // the last shared library that a loader has not found
+	missed  missedLines
 }
 
 func (w *importWatcher) Write(p []byte) (int, error) {
 	w.failed = w.failed || bytes.Contains(p, []byte("ModuleNotFoundError"))
 	w.absent = cmp.Or(absentProgram(p), w.absent)
+	w.library = cmp.Or(absentLibrary(p), w.library)
 	w.missed.add(p)
 	return w.Writer.Write(p)
 }

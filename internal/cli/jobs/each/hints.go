@@ -92,7 +92,7 @@ func isInProject(o *plan.Options, name string) bool { return o.Project && filepa
 
 // missingProgramHint names the ways to provide a program that the options do not yet use, and do not exclude.
 func missingProgramHint(o *plan.Options) string {
-	const lead = "the node probably lacks a program: install it there"
+	const lead = "the node probably lacks a program or a shared library: install it there"
 	switch {
 	case o.PythonEnv != "":
 		return lead + " or in your environment, or use --image"

@@ -10,6 +10,7 @@ import (
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/lifetime"
 	"github.com/meshnode/meshnode/internal/cli/jobs/result"
+	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/internal/compat/parallel/plan"
 	"github.com/meshnode/meshnode/internal/server/localapi"
 )
@@ -48,7 +49,7 @@ func (b *broadcast) executeAsJob(ctx context.Context, n api.Peer, j *plan.Job) (
 	case err != nil:
 		return execution{}, errors.Join(cmp.Or(context.Cause(following), err), r.cancel(ctx, job))
 	case done == nil:
-		return execution{}, &localapi.WorkerError{Text: r.names.Replace(cmp.Or(st.Error, "its job is "+string(st.State)))}
+		return execution{}, &localapi.WorkerError{Text: r.names.Replace(cmp.Or(st.Error, "its job "+render.JobPredicate(st)))}
 	}
 	return execution{*done, result.Inputs(r.client, job).Command(ctx, 0)}, nil
 }

@@ -52,7 +52,7 @@ func (r *runner) watch(ctx context.Context, job protocol.CID) (stop func()) {
 
 func (r *runner) notePending(st api.JobStatus) {
 	reason, remedy := render.Waiting(st, r.names)
-	fmt.Fprintln(r.errout, "meshnode: the commands are pending: "+termtext.Printable(reason))
+	fmt.Fprintln(r.errout, "meshnode: the commands are waiting: "+termtext.Printable(reason))
 	if remedy != "" {
 		fmt.Fprintln(r.errout, "meshnode: "+termtext.Printable(remedy))
 	}

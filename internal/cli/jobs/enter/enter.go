@@ -145,7 +145,7 @@ func NoteOutages(ctx context.Context, c *localapi.Client, job protocol.CID, note
 func notePending(st api.JobStatus, names render.Names, note Note) {
 	reason, remedy := render.Waiting(st, names)
 	if reason != "" {
-		note("the job is pending: " + reason)
+		note("the job is waiting: " + reason)
 	}
 	if remedy != "" {
 		note(remedy)

@@ -9,6 +9,7 @@ import (
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/base/quantity"
+	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/internal/server/localapi"
 )
 
@@ -49,7 +50,8 @@ func (b batch) collect(ctx context.Context, c *localapi.Client, o Output, st api
 // unfinished returns the error for a job of commands that is still running. It leaves out the tasks that only
 // join their reports.
 func (b batch) unfinished(st api.JobStatus) error {
-	err := fmt.Errorf("%w: it is %s, with %d of %s done", api.ErrNotFinished, st.State, st.CommandsDone, quantity.Count(st.Parts, b.noun))
+	err := fmt.Errorf("%w: it is %s, with %d of %s done", api.ErrNotFinished,
+		render.StateWord(st), st.CommandsDone, quantity.Count(st.Parts, b.noun))
 	return cause.WithHint(err, fmt.Sprintf("a %s returns its output and its files when it ends; wait for it with: meshnode job wait %s", b.noun, st.Job))
 }
 

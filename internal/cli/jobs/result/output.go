@@ -130,7 +130,7 @@ func (o Output) FetchPlain(ctx context.Context, c *localapi.Client, job protocol
 
 func warnProvisional(stderr io.Writer, provisional bool) {
 	if provisional {
-		fmt.Fprintln(stderr, "meshnode: warning: the result is provisional: it is not fully replicated yet")
+		fmt.Fprintln(stderr, "meshnode: warning: the job is still finishing: its result is not fully replicated yet")
 	}
 }
 

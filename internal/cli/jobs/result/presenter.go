@@ -51,12 +51,14 @@ func (o Output) Fetch(ctx context.Context, c *localapi.Client, job protocol.CID,
 	if o.Node != "" {
 		return o.collectOnNode(ctx, c, st, stdout, stderr)
 	}
-	isOneCall := st.Call != nil && st.Items == 0
-	if isOneCall && o.Path == "" && Available(st) {
+	if HasValue(st) && o.Path == "" && Available(st) {
 		return o.printValue(ctx, c, job, stdout, stderr)
 	}
 	return p.collect(ctx, c, o, st, stdout, stderr)
 }
+
+// HasValue reports whether a job is one durable call, whose result Fetch prints as JSON.
+func HasValue(st api.JobStatus) bool { return st.Call != nil && st.Items == 0 }
 
 // printValue prints the value of a durable call as JSON, even if it is stored as CBOR.
 func (o Output) printValue(ctx context.Context, c *localapi.Client, job protocol.CID, stdout, stderr io.Writer) error {

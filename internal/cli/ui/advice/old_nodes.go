@@ -44,6 +44,7 @@ var lackPhrases = map[string]protocol.Lack{
 	"GPU":                protocol.LackGPU,
 	"the resource":       protocol.LackResource,
 	"the required nodes": protocol.LackName,
+	"(update it)":        protocol.LackOther,
 	"the role work":      protocol.LackWorkRole,
 }
 

@@ -37,6 +37,12 @@ func NoCapableNode(lacks []protocol.Lack, text string) string {
 	if len(lacks) == 0 {
 		lacks = lacksInText(text)
 	}
+	// A node without the work role is not meant to run jobs, so what a worker lacks is the remedy.
+	isOfLaptop := func(l protocol.Lack) bool { return l == protocol.LackWorkRole }
+	if ofWorkers := slices.DeleteFunc(slices.Clone(lacks), isOfLaptop); len(ofWorkers) > 0 {
+		lacks = ofWorkers
+	}
+
 	var hints []string
 	for _, r := range remedies {
 		if slices.Contains(lacks, r.lack) {
@@ -48,7 +54,7 @@ func NoCapableNode(lacks []protocol.Lack, text string) string {
 		hints = hints[1:] // other nodes allow commands, and lack something else
 	}
 	if len(hints) == 0 {
-		return "list the live nodes with: meshnode peer ls"
+		return "fix the reason given for a worker, for example by updating it; list the live nodes and their versions with: meshnode peer ls"
 	}
 	return strings.Join(hints, "; ")
 }

@@ -55,8 +55,11 @@ func TestNoCapableNode(t *testing.T) {
 	}{
 		{[]protocol.Lack{protocol.LackExec}, "native commands run"},
 		{[]protocol.Lack{protocol.LackMemory, protocol.LackExec}, "ask for less with --memory"},
-		{[]protocol.Lack{protocol.LackOther}, "list the live nodes"},
-		{[]protocol.Lack{protocol.LackOther, protocol.LackExec}, "list the live nodes"},
+		{[]protocol.Lack{protocol.LackOther}, "fix the reason given"},
+		{[]protocol.Lack{protocol.LackOther, protocol.LackExec}, "fix the reason given"},
+		{[]protocol.Lack{protocol.LackWorkRole}, "invite a node"},
+		{[]protocol.Lack{protocol.LackWorkRole, protocol.LackExec}, "native commands run"},
+		{[]protocol.Lack{protocol.LackOther, protocol.LackWorkRole}, "fix the reason given"},
 		{nil, "ask for less with --cpus"},
 	} {
 		if got := NoCapableNode(c.lacks, text); !strings.HasPrefix(got, c.want) {

@@ -15,6 +15,7 @@ import (
 	"github.com/meshnode/meshnode/internal/base/quantity"
 	"github.com/meshnode/meshnode/internal/base/termtext"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
+	"github.com/meshnode/meshnode/internal/core/job/jobquery"
 	"github.com/meshnode/meshnode/internal/core/job/overview"
 	"github.com/meshnode/meshnode/internal/core/job/recap"
 	"github.com/meshnode/meshnode/protocol"
@@ -31,18 +32,20 @@ const (
 	commitLength = 12
 )
 
-// Job has all that is known about a job. The last five fields may be zero.
+// Job has all that is known about a job. The fields after Now may be zero.
 type Job struct {
 	Status  api.JobStatus
 	Names   render.Names
 	Program string // how the user runs meshnode
 	Now     time.Time
 
-	Setup   recap.Setup
-	Files   recap.Listing
-	Failure api.CommandFailure // the first
-	Script  overview.Script
-	Retry   protocol.CID // the latest
+	Setup    recap.Setup
+	Files    recap.Listing
+	Failure  api.CommandFailure // the first
+	Script   overview.Script
+	Retry    protocol.CID // the latest
+	Lost     []recap.LostRun
+	Attempts recap.Attempts
 }
 
 // Rows returns the status. Its commands call the job by its ID.
@@ -81,39 +84,32 @@ func (j Job) state() string {
 		return render.JobState(st)
 	case st.State.Ended():
 		return fmt.Sprintf("%s after %s, at %s", render.JobState(st), elapsed, render.Time(st.Finished))
-	case st.Running == 0 && st.Waiting != "":
-		return "waiting; submitted " + elapsed + " ago"
 	}
 	return render.JobState(st) + "; submitted " + elapsed + " ago"
 }
 
 func (j Job) scriptState() string {
 	st := j.Status
-	ended := "at " + render.Time(st.Finished)
+	word := render.StateWord(st)
+	ended := " at " + render.Time(st.Finished)
 	if st.RunTime > 0 {
-		ended = "after " + render.JobRunTime(st) + ", " + ended
+		ended = " after " + render.JobRunTime(st) + "," + ended
 	}
 	switch {
-	case st.State == protocol.StateCancelled:
-		return "cancelled " + ended
-	case st.State == protocol.StateFailed:
-		return "failed " + ended
-	case st.State.Ended() && st.CommandsFailed > 0:
-		return strings.TrimSuffix("failed "+ended+": "+j.Failure.Reason, ": ")
+	case st.State == protocol.StateFinal && j.Failure.Reason != "":
+		return word + ended + ": " + j.Failure.Reason
 	case st.State.Ended():
-		return "succeeded " + ended
+		return word + ended
+	case word == jobquery.Waiting && st.Preempted > 0:
+		return word + ": it was preempted by other work, and will " + j.restart() + " once there is room"
+	case word == jobquery.Waiting, word == jobquery.Scheduled:
+		return word + " to start; submitted " + render.JobElapsed(st, j.Now) + " ago"
+	case word == jobquery.Silent:
+		return word
+	case word == jobquery.Finishing, len(st.Preparing) > 0:
+		return word + ": " + overview.Phase(st)
 	}
-
-	switch phase := overview.Phase(st); phase {
-	case "running":
-		return "running for " + render.JobRunTime(st)
-	case "preempted":
-		return "preempted: it was stopped for other work, and will " + j.restart() + " once there is room"
-	case "queued", "not started":
-		return "waiting to start; submitted " + render.JobElapsed(st, j.Now) + " ago"
-	default:
-		return phase
-	}
+	return word + " for " + render.JobRunTime(st)
 }
 
 func (j Job) restart() string {
@@ -198,6 +194,7 @@ func (j Job) details() (rows render.Facts) {
 		rows = append(rows, j.waiting()...)
 	}
 	rows.Add("files", j.files())
+	rows = append(rows, j.Setbacks()...)
 	if st.Running > 0 {
 		rows.Add("last line", j.Script.LastLine)
 	}

@@ -52,7 +52,7 @@ func TestRows(t *testing.T) {
 				j.Status.Place = 1
 				j.Script.HasCheckpoint = true
 			},
-			[]string{"state: preempted", "resume from its checkpoint", "gave way to: job JOB", "next: it starts by itself"},
+			[]string{"state: waiting: it was preempted", "resume from its checkpoint", "gave way to: job JOB", "next: it starts by itself"},
 		},
 		"running": {
 			func(j *Job) { j.Status.Running, j.Status.Preempted, j.Script.LastLine = 1, 1, "epoch 2" },
@@ -72,6 +72,19 @@ func TestRows(t *testing.T) {
 				j.Failure = api.CommandFailure{Reason: "exit status 3", Stderr: "ValueError"}
 			},
 			[]string{"state: failed after 5", "exit status 3", "it printed: ValueError", "next: read its log", "fix: meshnode job retry JOB"},
+		},
+		"setbacks": {
+			func(j *Job) {
+				j.end(protocol.StateFinal)
+				j.Status.Policy.Tries = 3
+				j.Attempts = recap.Attempts{Tasks: 1, Most: 2}
+				j.Lost = []recap.LostRun{{Node: "node", Why: "its node is offline"}}
+				j.Files.Outcome = &shellcmd.Outcome{Left: []string{"model.pt"}, Kept: true}
+			},
+			[]string{
+				"attempts: 2 of 3", "lost: 1 run, on ", ": its node is offline",
+				"left behind: model.pt stayed on the worker", "job result JOB --leftovers --files DIR",
+			},
 		},
 		"retried": {
 			func(j *Job) {

@@ -53,7 +53,7 @@ func (t *writer) table(rows [][]string) {
 func (t *writer) now() {
 	state, text := t.e.Now.State, t.names.Replace(strings.TrimSpace(t.e.Now.Text))
 	text = overview.WithShortCommands(overview.WithTimesIn(text, time.Local))
-	state = jobquery.StateWord(protocol.State(state), t.e.Job.CommandsFailed)
+	state = t.stateWord(state)
 	place := regexp.MustCompile(`^(on|to|by) `).MatchString(text)
 	switch {
 	case state == "" && text == "":
@@ -63,7 +63,7 @@ func (t *writer) now() {
 	case text != "":
 		state += ": " + text
 	}
-	if n := t.e.Job.CommandsFailed; n > 0 && t.e.Task == "" {
+	if n := t.e.Job.CommandsFailed; n > 0 && t.e.Task == "" && !overview.IsOneScript(t.e.Job) {
 		state += "; " + quantity.Count(n, render.FailureUnit(t.e.Job)) + " failed"
 	}
 	for _, r := range t.e.Runs {
@@ -75,6 +75,19 @@ func (t *writer) now() {
 		t.paragraph("no answer from: %s, so the history may be incomplete", t.names.List(t.e.Silent))
 	}
 	t.paragraph("Now: %s", state)
+}
+
+// stateWord words the state that a coordinator has given for the job or the task.
+func (t *writer) stateWord(state string) string {
+	word := render.StateWord(t.e.Job)
+	hasJobEnded := protocol.State(state).Ended()
+	switch {
+	case state == "", t.e.Task != "" && !hasJobEnded:
+		return state
+	case state == jobquery.Waiting && word == jobquery.Running:
+		return "running, and some tasks wait"
+	}
+	return word
 }
 
 // Text describes the history and state of a job or task. The argument self is the

@@ -11,6 +11,7 @@ import (
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/quantity"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
+	"github.com/meshnode/meshnode/internal/core/job/jobquery"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -32,16 +33,7 @@ func (t *writer) job() {
 	} else {
 		t.line("job %s %s: %d of %d tasks done, %s", t.title(), render.JobPredicate(j), j.Done, j.Total, quantity.Count(j.Executions-reused, "run"))
 	}
-	if len(t.e.Stages) > 0 {
-		rows := [][]string{{"STAGE", "TASKS", "DONE", "RUNS", "FAILED", "REUSED"}}
-		for _, s := range t.e.Stages {
-			rows = append(rows, []string{
-				fmt.Sprintf("%d %s", s.Stage, s.Name), strconv.Itoa(s.Tasks), strconv.Itoa(s.Done),
-				strconv.Itoa(s.Runs - s.Reused), strconv.Itoa(s.Failed + s.CommandsFailed), strconv.Itoa(s.Reused),
-			})
-		}
-		t.block(render.LastColumnIf(j.Policy.Memo, rows))
-	}
+	t.stages()
 	if len(t.e.Workers) > 0 {
 		rows := [][]string{{"WORKER", "RESULTS", "FAILED", "TIME", "READ"}}
 		for _, w := range t.e.Workers {
@@ -67,6 +59,24 @@ func (t *writer) job() {
 	t.truncated()
 	t.refusals()
 	t.anomalies()
+}
+
+// stages counts the tasks and runs of each stage. The user of a job of commands has written no stages.
+func (t *writer) stages() {
+	if len(t.e.Stages) == 0 {
+		return
+	}
+	rows := [][]string{{"STAGE", "TASKS", "DONE", "RUNS", "FAILED", "REUSED"}}
+	for _, s := range t.e.Stages {
+		rows = append(rows, []string{
+			fmt.Sprintf("%d %s", s.Stage, jobquery.StageLabel(s.Kind, s.Name)), strconv.Itoa(s.Tasks), strconv.Itoa(s.Done),
+			strconv.Itoa(s.Runs - s.Reused), strconv.Itoa(s.Failed + s.CommandsFailed), strconv.Itoa(s.Reused),
+		})
+	}
+	if t.e.Job.Commands {
+		rows = [][]string{rows[0][1:], rows[1][1:]}
+	}
+	t.block(render.LastColumnIf(t.e.Job.Policy.Memo, rows))
 }
 
 // truncated adds a note if the coordinators retain only part of the history, in which case the

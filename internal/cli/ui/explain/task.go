@@ -8,6 +8,7 @@ import (
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/quantity"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
+	"github.com/meshnode/meshnode/internal/core/job/jobquery"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -15,8 +16,9 @@ import (
 func (t *writer) task() {
 	name := t.e.Task
 	for _, s := range t.e.Stages {
-		if strings.HasPrefix(t.e.Task, fmt.Sprintf("%d/", s.Stage)) {
-			name += " (" + s.Name + ")"
+		isCommand := t.e.Job.Commands && s.Stage == 0
+		if strings.HasPrefix(t.e.Task, fmt.Sprintf("%d/", s.Stage)) && !isCommand {
+			name += " (" + jobquery.StageLabel(s.Kind, s.Name) + ")"
 		}
 	}
 	t.line("task %s of job %s, which %s", name, t.title(), render.JobPredicate(t.e.Job))
@@ -55,7 +57,7 @@ func (t *writer) title() string {
 // put events before it.
 func (t *writer) origin() (time.Time, string) {
 	if s := t.e.Job.Started; s != nil && !s.IsZero() {
-		return *s, "when the job began"
+		return *s, "when the job was submitted"
 	}
 	return t.e.Events[0].At, "the first recorded event"
 }
@@ -166,13 +168,13 @@ func (t *writer) ledger() {
 			continue
 		}
 		if r.Failed != "" {
-			t.line("the ledger also has a run that failed on %s: %s", t.names.Of(r.Peer), r.Failed)
+			t.line("there was also a run that failed on %s: %s", t.names.Of(r.Peer), r.Failed)
 			continue
 		}
 		if r.CommandsFailed > 0 {
-			t.line("the ledger also has a run whose command failed on %s", t.names.Of(r.Peer))
+			t.line("there was also a run whose command failed on %s", t.names.Of(r.Peer))
 			continue
 		}
-		t.line("the ledger also has a run by %s, in %s", t.names.Of(r.Peer), render.Duration(r.Took))
+		t.line("there was also a run by %s, in %s", t.names.Of(r.Peer), render.Duration(r.Took))
 	}
 }

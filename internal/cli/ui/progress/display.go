@@ -99,7 +99,7 @@ func (d *Display) noteAway(reason, remedy string) {
 		return
 	}
 	d.away = reason
-	d.Note("meshnode: the job is pending: " + termtext.Printable(reason))
+	d.Note("meshnode: the job is waiting: " + termtext.Printable(reason))
 	if remedy != "" {
 		d.Note("meshnode: " + termtext.Printable(remedy))
 	}

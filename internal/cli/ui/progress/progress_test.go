@@ -34,7 +34,7 @@ func TestJobText(t *testing.T) {
 			0, time.Millisecond, "0/2 tasks, 0 running, 2 queued, 0 workers, waiting: no node\\u001b allows exec",
 		},
 		{api.JobStatus{State: protocol.StateRunning, Total: 2, Queued: 2}, 0, time.Millisecond, "0/2 tasks, 0 running, 2 queued, ETA 1s, 0 workers"},
-		{api.JobStatus{State: protocol.StateProvisional, Total: 2, Done: 2, Workers: two}, 0, 0, "2/2 tasks, provisional, 2 workers"},
+		{api.JobStatus{State: protocol.StateProvisional, Total: 2, Done: 2, Workers: two}, 0, 0, "2/2 tasks, finishing, 2 workers"},
 		{api.JobStatus{State: protocol.StateFailed, Total: 2, Done: 1, Waiting: "x"}, 0, 0, "1/2 tasks, failed, 0 workers"},
 	} {
 		if got := jobText(c.st, c.rate, c.eta); got != c.want {

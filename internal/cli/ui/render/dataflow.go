@@ -1,8 +1,8 @@
 package render
 
 import (
+	"cmp"
 	"fmt"
-	"strings"
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/quantity"
@@ -40,28 +40,32 @@ func (s *Summary) count(done, total int, unit string) {
 
 func (p dataflow) state() string {
 	st := p.st
-	var notes []string
-	if st.CommandsFailed > 0 {
-		notes = append(notes, quantity.Count(st.CommandsFailed, FailureUnit(st))+" failed")
+	word := StateWord(st)
+	var remarks []string
+	switch failed, total := st.CommandsFailed, cmp.Or(st.Items, st.Parts); {
+	case failed == 0:
+	case word != jobquery.Failed:
+		remarks = append(remarks, quantity.Count(failed, FailureUnit(st))+" failed")
+	case total > 1:
+		remarks = append(remarks, fmt.Sprintf("%d of %s", failed, quantity.Count(total, FailureUnit(st))))
 	}
-	if nodes := len(SilentByNode(st)); nodes > 0 {
-		notes = append(notes, quantity.Count(nodes, "node")+" silent")
+	if nodes := len(SilentByNode(st)); nodes > 0 && word != jobquery.Silent {
+		remarks = append(remarks, quantity.Count(nodes, "node")+" silent")
 	}
-	if len(notes) == 0 {
-		return StateWord(st)
-	}
-	return fmt.Sprintf("%s (%s)", StateWord(st), strings.Join(notes, ", "))
+	return withRemarks(word, remarks...)
 }
 
 func (p dataflow) shortState() string {
 	st := p.st
-	switch {
-	case st.CommandsFailed == 0:
-		return jobquery.Word(&st)
-	case st.State == protocol.StateFinal:
-		return fmt.Sprintf("%d failed", st.CommandsFailed)
+	word := StateWord(st)
+	switch failed, total := st.CommandsFailed, cmp.Or(st.Items, st.Parts); {
+	case failed == 0:
+	case word != jobquery.Failed:
+		return fmt.Sprintf("%s, %d failed", word, failed)
+	case total > 1:
+		return fmt.Sprintf("%s (%d of %d)", word, failed, total)
 	}
-	return fmt.Sprintf("%s, %d failed", jobquery.Word(&st), st.CommandsFailed)
+	return word
 }
 
 func (p dataflow) description(names Names) Description {

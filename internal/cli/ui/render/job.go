@@ -3,6 +3,7 @@ package render
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/meshnode/meshnode/api"
@@ -16,14 +17,28 @@ import (
 func JobState(st api.JobStatus) string { return Summarize(st).State }
 
 // StateWord is like JobState, without remarks.
-func StateWord(st api.JobStatus) string { return jobquery.StateWord(st.State, st.CommandsFailed) }
+func StateWord(st api.JobStatus) string { return jobquery.Word(&st) }
 
 // JobPredicate is like JobState with a verb, as in "is running" or "has succeeded".
 func JobPredicate(st api.JobStatus) string {
-	if st.State == protocol.StateFinal {
-		return "has " + JobState(st)
+	verb := "is "
+	switch StateWord(st) {
+	case jobquery.Succeeded, jobquery.Failed:
+		verb = "has "
+	case jobquery.Cancelled, jobquery.Replaced:
+		verb = "was "
+	case jobquery.CrashLoop:
+		verb = "is in a "
 	}
-	return "is " + JobState(st)
+	return verb + JobState(st)
+}
+
+// withRemarks appends any remarks to a job's word, in parentheses.
+func withRemarks(word string, remarks ...string) string {
+	if len(remarks) == 0 {
+		return word
+	}
+	return word + " (" + strings.Join(remarks, ", ") + ")"
 }
 
 // StillRuns says that a version of a service or schedule has not ended, and how to end it with the given program.

@@ -41,9 +41,9 @@ type Summary struct {
 	Fraction string // the progress, for a table
 	HasBar   bool   // the progress can be drawn as a bar
 
-	// State includes the failed commands. They do not fail their job, so the state alone would look like success.
+	// State is the job's word, and any remarks such as the number of failed commands; see jobquery.Word.
 	State string
-	// ShortState is for a narrow column. It never says that a job with failures has succeeded.
+	// ShortState is like State for a narrow column.
 	ShortState string
 	// Troubled means that the job has failed, or has failures that still matter.
 	Troubled bool

@@ -30,7 +30,7 @@ func TestEachKindHasAPresenter(t *testing.T) {
 		},
 		{
 			api.JobStatus{Policy: scripts, Commands: true, Parts: 1, Cause: protocol.CauseStartTime, Schedule: protocol.ScheduleState{Next: next}},
-			"command|0/1|running|scheduled|starts 2100-01-02 03:04:05", "commands input result",
+			"command|0/1|scheduled|scheduled|starts 2100-01-02 03:04:05", "commands input result",
 		},
 		{
 			api.JobStatus{Policy: scripts, Items: 9, ItemsDone: 5},
@@ -38,7 +38,7 @@ func TestEachKindHasAPresenter(t *testing.T) {
 		},
 		{
 			api.JobStatus{Policy: scripts, Commands: true, Service: crashing},
-			"replica|1/2 ready|running (crash loop)|crash loop|", "replicas restarts",
+			"replica|1/2 ready|crash loop|crash loop|", "replicas restarts",
 		},
 		{
 			api.JobStatus{Policy: scripts, Commands: true, CommandsDone: 2, CommandsFailed: 1, Schedule: protocol.ScheduleState{Cron: "@daily", Next: next}},
@@ -85,6 +85,33 @@ func TestCommandsWithoutANodeAreWaiting(t *testing.T) {
 		st.Parts = 6
 		if got := Describe(st, nil).Progress[0][1]; !strings.HasSuffix(got, suffix) {
 			t.Errorf("%q does not end in %q", got, suffix)
+		}
+	}
+}
+
+func TestFailedJobHasOneWord(t *testing.T) {
+	for parts, want := range map[int]string{
+		1: "failed|failed|has failed",
+		3: "failed (1 of 3 commands)|failed (1 of 3)|has failed (1 of 3 commands)",
+	} {
+		st := api.JobStatus{State: protocol.StateFinal, Commands: true, Parts: parts, CommandsFailed: 1}
+		if got := JobState(st) + "|" + Summarize(st).ShortState + "|" + JobPredicate(st); got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}
+
+func TestTroubleCannotControlTheTerminal(t *testing.T) {
+	scripts := protocol.Policy{Script: true}
+	for _, st := range []api.JobStatus{
+		{}, {Commands: true}, {Policy: scripts}, {Policy: scripts, Service: &api.ServiceStatus{}},
+		{Policy: scripts, Schedule: protocol.ScheduleState{Cron: "@daily"}},
+	} {
+		st.State = protocol.StateFailed
+		st.Error = "first\x1b]0;title\a\n\x1b[2Jsecond\u009b"
+		got := Describe(st, nil).Trouble
+		if strings.ContainsAny(got, "\x1b\a\u009b") || !strings.Contains(got, "\n") || !strings.Contains(got, "second") {
+			t.Errorf("kind %d: got %q", st.Kind(), got)
 		}
 	}
 }

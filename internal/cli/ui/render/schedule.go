@@ -6,7 +6,6 @@ import (
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/quantity"
 	"github.com/meshnode/meshnode/internal/base/termtext"
-	"github.com/meshnode/meshnode/internal/core/job/jobquery"
 )
 
 // schedule presents a script that runs at given times. Its commands are its runs.
@@ -20,7 +19,7 @@ func (p schedule) summary() Summary {
 	s.Fraction = quantity.Count(st.CommandsDone, "run")
 	s.HasBar = false
 
-	s.ShortState = jobquery.Word(&st) // without the failed runs, which later ones supersede
+	s.ShortState = StateWord(st) // without the failed runs, which later ones supersede
 	if next := st.Schedule.Next; !next.IsZero() {
 		s.NextStart = st.Schedule.Cron + "; next run " + Time(&next)
 	}

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/quantity"
@@ -35,9 +34,7 @@ func (p service) summary() Summary {
 	s.ShortState = s.State
 	if st.Service.CrashLoop {
 		s.Troubled = true
-		if !st.State.Ended() {
-			s.ShortState = "crash loop"
-		}
+		s.ShortState = StateWord(st)
 	}
 
 	s.HeldUp = true // some replicas may lack room while others run
@@ -60,16 +57,11 @@ func (p service) description(names Names) Description {
 
 func (p service) state() string {
 	st, s := p.st, p.st.Service
-	switch {
-	case WasReplaced(st):
-		return "replaced"
-	case st.State.Ended():
+	if st.State.Ended() {
 		return StateWord(st)
 	}
 	var notes []string
-	if s.CrashLoop {
-		notes = append(notes, "crash loop")
-	} else if s.Restarts > 0 {
+	if s.Restarts > 0 {
 		notes = append(notes, quantity.Count(s.Restarts, "restart"))
 	}
 	if s.Successor.Defined() {
@@ -78,10 +70,7 @@ func (p service) state() string {
 	if s.Min == 0 && s.Wanted == 0 && s.Running == 0 {
 		notes = append(notes, "idle")
 	}
-	if len(notes) == 0 {
-		return string(st.State)
-	}
-	return fmt.Sprintf("%s (%s)", st.State, strings.Join(notes, ", "))
+	return withRemarks(StateWord(st), notes...)
 }
 
 // replicaFacts describes the replicas, and the service's update.

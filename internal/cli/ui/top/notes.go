@@ -62,7 +62,7 @@ func (d describer) failureNotes(j api.JobStatus) (notes []note) {
 	}
 	failures := overview.CurrentFailures(j, d.failures[j.Job.String()])
 	for _, f := range failures[:min(len(failures), maxFailuresShown)] {
-		what := cmp.Or(f.Args, fit(f.Command, maxCommandWidth), "task "+f.Task)
+		what := cmp.Or(f.Args, render.Cut(f.Command, maxCommandWidth), "task "+f.Task)
 		where := " on " + d.names.Short(f.Worker)
 		if f.NamesNode {
 			where = ""

@@ -17,12 +17,29 @@ import (
 )
 
 var (
-	jobColumns = []column{
-		{"JOB", 4}, {"NAME", 0}, {"STATE", 0}, {"TASKS", 0}, {"", 2}, {"RUNNING", 3}, {"WORKERS", 7}, {"ELAPSED", 0},
-		{"OWNER", 5}, {"WHERE", 1}, {"LONGEST TASK", 6},
+	jobColumns = []render.Column{
+		{Title: "JOB", Dispensable: 4},
+		{Title: "NAME"},
+		{Title: "STATE"},
+		{Title: "TASKS"},
+		{Title: "", Dispensable: 2},
+		{Title: "RUNNING", Dispensable: 3},
+		{Title: "WORKERS", Dispensable: 7},
+		{Title: "ELAPSED"},
+		{Title: "OWNER", Dispensable: 5},
+		{Title: "WHERE", Dispensable: 1},
+		{Title: "LONGEST TASK", Dispensable: 6},
 	}
-	nodeColumns = []column{
-		{"NODE", 0}, {"STATE", 0}, {"BUSY", 0}, {"QUEUED", 2}, {"CPU", 0}, {"MEMORY", 1}, {"GPUS", 0}, {"FREE DISK", 3}, {"LATENCY", 4},
+	nodeColumns = []render.Column{
+		{Title: "NODE"},
+		{Title: "STATE"},
+		{Title: "BUSY"},
+		{Title: "QUEUED", Dispensable: 2},
+		{Title: "CPU"},
+		{Title: "MEMORY", Dispensable: 1},
+		{Title: "GPUS"},
+		{Title: "FREE DISK", Dispensable: 3},
+		{Title: "LATENCY", Dispensable: 4},
 	}
 )
 

@@ -103,7 +103,7 @@ func TestSmallScreen(t *testing.T) {
 		for _, want := range []string{
 			"out 3.0 MiB/s", "ELAPSED", "fit.py", "KeyError: 'rate'", "train with", "ranks on", "2/2 ready", "port 8000: meshnode forward api",
 			`waits for "train" to finish`, "scheduled", "2 runs", "@daily; next run 2100-01-02 03:04:05",
-			"old-0", "3 failed", "item 4 (ValueError)", "bad rate", "MEMORY", "laptop", "300.0 GiB/512.0 GiB", "a-workstation", "arrows scroll",
+			"old-0", "failed (3 of", "item 4 (ValueError)", "bad rate", "MEMORY", "laptop", "300.0 GiB/512.0 GiB", "a-workstation", "arrows scroll",
 		} {
 			var found bool
 			if _, rest, found = strings.Cut(rest, want); !found {

@@ -174,7 +174,7 @@ func (m *model) View() tea.View {
 	case m.filter != "":
 		foot = "filter: " + termtext.Printable(m.filter) + "; esc clears  " + foot
 	}
-	v := tea.NewView(strings.Join(append(lines, fit(foot, m.width)), "\n"))
+	v := tea.NewView(strings.Join(append(lines, render.Cut(foot, m.width)), "\n"))
 	v.AltScreen = true
 	return v
 }
@@ -218,7 +218,7 @@ func (m *model) totals() string {
 	if line := load + fmt.Sprintf("this node receives %s/s and sends %s/s", in, out); len(line) <= m.width {
 		return line
 	}
-	return fit(load+fmt.Sprintf("in %s/s, out %s/s", in, out), m.width)
+	return render.Cut(load+fmt.Sprintf("in %s/s, out %s/s", in, out), m.width)
 }
 
 // nodes returns the nodes that match the filter, sorted.

@@ -1,9 +1,7 @@
 package top
 
 import (
-	"cmp"
 	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/charmbracelet/x/ansi"
@@ -13,22 +11,13 @@ import (
 )
 
 const (
-	// gap separates two columns, and indents a note.
-	gap = "  "
+	// gap indents a note.
+	gap = render.Gap
 	// maxNoteLines bounds the lines over which a note is wrapped.
 	maxNoteLines = 2
 	// minTableLines holds the titles, one entry and the count of the others.
 	minTableLines = 3
-	// A cell takes at most a cellShare-th of the screen, but may always have minCellWidth characters.
-	cellShare    = 4
-	minCellWidth = 20
 )
-
-// column is a column of a table. If the screen is too narrow, the one with the highest dispensable value is left out.
-type column struct {
-	title       string
-	dispensable int // 0 if it must stay
-}
 
 // entry is a row of a table, with the notes below it.
 type entry struct {
@@ -47,7 +36,7 @@ type note struct {
 
 // table fits entries to a screen.
 type table struct {
-	columns []column
+	columns []render.Column
 	entries []entry // those that have ended come last
 	empty   string  // if set, replaces the table
 	width   int
@@ -71,13 +60,17 @@ func (t table) lines(height int) []string {
 		return nil
 	}
 	if t.empty != "" {
-		return []string{fit(t.empty, t.width)}
+		return []string{render.Cut(t.empty, t.width)}
 	}
 	shown := t.choose(height - 1)
 	if len(shown) < len(t.entries) {
 		shown = t.choose(height - 2)
 	}
-	rows := t.align(shown)
+	cells := make([][]string, len(shown))
+	for i, e := range shown {
+		cells[i] = e.cells
+	}
+	rows := render.Fit(t.columns, cells, t.width)
 	lines := []string{rows[0]}
 	for i, e := range shown {
 		lines = append(lines, t.paint(rows[i+1], e.failed))
@@ -88,7 +81,7 @@ func (t table) lines(height int) []string {
 		}
 	}
 	if left := len(t.entries) - len(shown); left > 0 {
-		lines = append(lines, fit(fmt.Sprintf("and %d more", left), t.width))
+		lines = append(lines, render.Cut(fmt.Sprintf("and %d more", left), t.width))
 	}
 	return lines[max(0, len(lines)-height):]
 }
@@ -142,50 +135,6 @@ func (t table) choose(room int) (shown []entry) {
 	return shown
 }
 
-// align returns the line of the titles, and one for each entry.
-func (t table) align(entries []entry) []string {
-	rows := [][]string{render.Map(t.columns, func(c column) string { return c.title })}
-	for _, e := range entries {
-		rows = append(rows, render.Map(e.cells, t.shorten))
-	}
-	widths := make([]int, len(t.columns))
-	for _, row := range rows {
-		for i, cell := range row {
-			widths[i] = max(widths[i], ansi.StringWidth(cell))
-		}
-	}
-	kept := t.fitting(widths)
-	return render.Map(rows, func(row []string) string {
-		var b strings.Builder
-		for _, i := range kept {
-			b.WriteString(row[i] + strings.Repeat(" ", widths[i]-ansi.StringWidth(row[i])) + gap)
-		}
-		return fit(strings.TrimRight(b.String(), " "), t.width)
-	})
-}
-
-// fitting returns the indexes of the columns that are shown, given the widths of all.
-func (t table) fitting(widths []int) (kept []int) {
-	total := -len(gap)
-	for i, width := range widths {
-		kept = append(kept, i)
-		total += width + len(gap)
-	}
-	for total > t.width {
-		least := slices.MaxFunc(kept, func(a, b int) int { return cmp.Compare(t.columns[a].dispensable, t.columns[b].dispensable) })
-		if t.columns[least].dispensable == 0 {
-			break
-		}
-		kept = slices.DeleteFunc(kept, func(i int) bool { return i == least })
-		total -= widths[least] + len(gap)
-	}
-	return kept
-}
-
-func (t table) shorten(cell string) string {
-	return fit(termtext.Printable(cell), max(minCellWidth, t.width/cellShare))
-}
-
 // wrap returns the lines of a note.
 func (t table) wrap(n note) []string {
 	text := gap + termtext.Printable(n.text)
@@ -198,7 +147,7 @@ func (t table) wrap(n note) []string {
 		lines = append(lines, line)
 		text = gap + gap + strings.TrimLeft(strings.TrimPrefix(text, line), " ")
 	}
-	return append(lines, fit(text, t.width))
+	return append(lines, render.Cut(text, t.width))
 }
 
 func (t table) paint(line string, failed bool) string {
@@ -207,6 +156,3 @@ func (t table) paint(line string, failed bool) string {
 	}
 	return line
 }
-
-// fit truncates text to a width, and marks that.
-func fit(text string, width int) string { return ansi.Truncate(text, width, "...") }

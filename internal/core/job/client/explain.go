@@ -13,6 +13,7 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/fanout"
+	"github.com/meshnode/meshnode/internal/core/job/jobquery"
 	"github.com/meshnode/meshnode/internal/core/job/ledger"
 	"github.com/meshnode/meshnode/internal/core/job/timing"
 	"github.com/meshnode/meshnode/internal/core/net/rpc"
@@ -61,9 +62,13 @@ func parseTask(m *protocol.Manifest, text string) (protocol.Key, error) {
 func taskRanges(m *protocol.Manifest) string {
 	parts := make([]string, len(m.Stages))
 	for i, s := range m.Stages {
-		parts[i] = fmt.Sprintf("%d/0 (%s)", i, s.Name)
+		name := jobquery.StageLabel(s.Kind, s.Name)
+		if i == 0 && m.Kind().Traits().Commands { // their user has named no stage
+			name = "commands"
+		}
+		parts[i] = fmt.Sprintf("%d/0 (%s)", i, name)
 		if s.Tasks != 1 {
-			parts[i] = fmt.Sprintf("%d/0 to %d/%d (%s)", i, i, s.Tasks-1, s.Name)
+			parts[i] = fmt.Sprintf("%d/0 to %d/%d (%s)", i, i, s.Tasks-1, name)
 		}
 	}
 	return strings.Join(parts, ", ")

@@ -1,7 +1,8 @@
-// Package jobquery defines which jobs an api.JobQuery selects.
+// Package jobquery defines which jobs an api.JobQuery selects, and the word that people read for a job's state.
 //
 // Each node applies a query's coarse protocol.JobFilter to its own jobs. A finer state, such as waiting, shows only
-// in the merged views of a job, so the asking node tests it. The package is pure and safe for concurrent use.
+// in the merged views of a job, so the asking node tests it. The package is safe for concurrent use, and
+// pure except that Pattern.Find queries the source that it is given.
 package jobquery
 
 import (
@@ -14,8 +15,11 @@ import (
 	"github.com/meshnode/meshnode/protocol"
 )
 
-// Open is the state of all jobs that have not ended.
-const Open = "open"
+// Every job is in one of these two states.
+const (
+	Open  = "open"
+	Ended = "ended"
+)
 
 // state is a word for the jobs of some phases, or for those of them that pass a test.
 type state struct {
@@ -31,11 +35,12 @@ var states = []state{
 	{"pending", protocol.PhaseOpen, func(st *api.JobStatus) bool { return st.State == protocol.StatePending }},
 	{"running", protocol.PhaseOpen, func(st *api.JobStatus) bool { return st.State == protocol.StateRunning }},
 	{"provisional", protocol.PhaseOpen, func(st *api.JobStatus) bool { return st.State == protocol.StateProvisional }},
-	{"waiting", protocol.PhaseOpen, func(st *api.JobStatus) bool { return Word(st) == "waiting" }},
-	{"scheduled", protocol.PhaseOpen, func(st *api.JobStatus) bool { return Word(st) == "scheduled" }},
-	{"silent", protocol.PhaseOpen, func(st *api.JobStatus) bool { return Word(st) == "silent" || len(st.Silent) > 0 }},
+	{Waiting, protocol.PhaseOpen, func(st *api.JobStatus) bool { return activity(st) == Waiting }},
+	{Scheduled, protocol.PhaseOpen, func(st *api.JobStatus) bool { return activity(st) == Scheduled }},
+	{Silent, protocol.PhaseOpen, func(st *api.JobStatus) bool { return activity(st) == Silent || len(st.Silent) > 0 }},
+	{Finishing, protocol.PhaseOpen, func(st *api.JobStatus) bool { return activity(st) == Finishing }},
 	{"crash-loop", protocol.PhaseOpen, func(st *api.JobStatus) bool { return st.Service != nil && st.Service.CrashLoop }},
-	{"ended", finalPhases | protocol.PhaseFailed | protocol.PhaseCancelled, nil},
+	{Ended, finalPhases | protocol.PhaseFailed | protocol.PhaseCancelled, nil},
 	{"succeeded", protocol.PhaseSucceeded, nil},
 	{"final", finalPhases, nil},
 	{"failed", protocol.PhaseFailed | protocol.PhaseFlawed | protocol.PhaseOpen | protocol.PhaseCancelled, hasFailed},
@@ -45,7 +50,7 @@ var states = []state{
 
 // isOfBacklog reports whether a call that waits on disk can have a state.
 func isOfBacklog(s state) bool {
-	return slices.Contains([]string{Open, "pending", "waiting", "scheduled"}, s.word)
+	return slices.Contains([]string{Open, "pending", Waiting, Scheduled}, s.word)
 }
 
 // hasFailed includes a schedule with a failed run, because a schedule usually stays open until it is canceled.
@@ -58,30 +63,6 @@ func hasFailed(st *api.JobStatus) bool {
 }
 
 var spellings = strings.NewReplacer("canceled", "cancelled", "crash loop", "crash-loop")
-
-// Word returns a job's state in one word, which also tells whether the job waits.
-func Word(st *api.JobStatus) string {
-	switch {
-	case st.Running == 0 && st.Cause == protocol.CauseStartTime:
-		return "scheduled"
-	case st.Running == 0 && st.Waiting != "":
-		return "waiting"
-	case st.Cause == protocol.CauseSilent:
-		return "silent"
-	}
-	return StateWord(st.State, st.CommandsFailed)
-}
-
-// StateWord returns the word that people read for the state of a job with a number of failed commands or items.
-func StateWord(state protocol.State, failed int) string {
-	switch protocol.PhaseOf(state, failed) {
-	case protocol.PhaseSucceeded:
-		return "succeeded"
-	case protocol.PhaseFlawed:
-		return "ended"
-	}
-	return string(state)
-}
 
 func stateCalled(text string) (state, error) {
 	word := spellings.Replace(strings.ToLower(strings.TrimSpace(text)))

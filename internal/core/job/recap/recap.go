@@ -1,6 +1,7 @@
-// Package recap reads what a job's first script was to run, and which files it has returned.
+// Package recap reads what a job's first script was to run, which files it has returned, and which runs of the job
+// were lost or repeated.
 //
-// Both come from other members, so the caller must escape every string, and must not trust a file. The package keeps no
+// All of that comes from other members, so the caller must escape every string, and must not trust a file. The package keeps no
 // state, and is safe for concurrent use.
 package recap
 

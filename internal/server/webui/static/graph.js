@@ -40,7 +40,7 @@ function places(stages) {
 
 function stage(s, at, sources) {
   return h('li', { key: 's' + s.stage, class: 'stage c' + (s.stage % 6), style: { 'grid-area': `${at.row + 1} / ${at.column + 1}` } },
-    h('strong', null, h('i', { class: 'swatch', 'aria-hidden': 'true' }), name(s.name)), h('small', null, ' ' + s.kind),
+    h('strong', null, h('i', { class: 'swatch', 'aria-hidden': 'true' }), name(s.name)), s.kind !== 'concat' && h('small', null, ' ' + s.kind),
     h('div', { class: 'bar', 'aria-hidden': 'true' }, h('i', { class: 'done', style: { width: percent(s.done, s.tasks) + '%' } })),
     h('span', null, number(s.done) + ' of ' + number(s.tasks) + (s.took_ns ? ' · ' + nanos(s.took_ns / s.runs) + ' each' : '')),
     s.failed > 0 && h('span', { class: 'failed' }, count(s.failed, 'failed run')),

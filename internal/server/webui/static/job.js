@@ -22,7 +22,7 @@ export function jobView(v, runs, names, timeline, logs, act, mesh) {
   return [
     h('p', { key: 'back', class: 'back' }, h('a', { href: '#/' }, '← Overview')),
     h('section', { key: 'head', class: 'head' },
-      h('h1', null, name(j.name || 'job ' + shortID(j.job)), ' ', pill(j)),
+      h('h1', null, name(j.name || 'job ' + shortID(j.job)), ' ', pill(j, v.word)),
       progress(j),
       h('p', { class: 'lead' }, lead(v)),
       actions(j, act),
@@ -33,7 +33,7 @@ export function jobView(v, runs, names, timeline, logs, act, mesh) {
     portsView(j, mesh),
     usageView(j, v.usage, names),
     ranksView(j.attempts, names),
-    h('section', { key: 'stages', 'aria-label': 'Stages' }, v.stages.length > 0 && !j.service && !isRepeating(j) && graph(v.stages)),
+    h('section', { key: 'stages', 'aria-label': 'Stages' }, v.stages.length > 0 && !j.commands && !j.service && !isRepeating(j) && graph(v.stages)),
     h('section', { key: 'time', 'aria-labelledby': 'timeline' },
       h('h2', { id: 'timeline' }, 'Tasks by node'),
       runs.length ? h('div', { key: 'drawn', holds: timeline }) : h('p', { class: 'quiet' }, 'No task has run yet, or the timing data has expired.'),
@@ -53,7 +53,7 @@ export function scriptView(v, page, names, act, mesh) {
   return [
     h('p', { key: 'back', class: 'back' }, h('a', { href: '#/' }, '← Overview')),
     h('section', { key: 'head', class: 'head' },
-      h('h1', null, name(j.name || 'job ' + shortID(j.job)), ' ', pill(j)),
+      h('h1', null, name(j.name || 'job ' + shortID(j.job)), ' ', pill(j, v.word)),
       scriptPhase(j, v.script, names),
       h('p', { class: 'lead' }, lead(v)),
       scriptNotes({ ...v.script, last_line: '' }).map((note) => h('p', null, note)),
@@ -90,7 +90,7 @@ function lead(v) {
   const parts = [];
   if (j.finished && v.script && j.run_time_ns) parts.push('took ' + span(j.run_time_ns / 1e6));
   else if (j.finished) parts.push('took ' + span(took));
-  else if (j.started && v.script) parts.push('submitted ' + span(took - (took % 1000)) + ' ago');
+  else if (j.started && (v.script || v.word !== 'running')) parts.push('submitted ' + span(took - (took % 1000)) + ' ago');
   else if (j.started) parts.push('running for ' + span(took - (took % 1000)));
   if (j.service || v.script) return parts.join(' · ');
   if (!j.finished) parts.push(`${number(j.running)} running, ${number(j.queued + unassignedTasks(j))} queued`);
@@ -176,7 +176,7 @@ function slowest(runs, now, names, act) {
 function facts(v, names) {
   const j = v.job;
   const rows = [
-    ['job', j.job], ['owner', j.person], ['submitted by', names.of(j.submitter)], ['started', j.started ? clock(j.started) : 'not yet'], ['finished', j.finished && clock(j.finished)],
+    ['job', j.job], ['owner', j.person], ['submitted by', names.of(j.submitter)], ['submitted', j.started ? clock(j.started) : 'not yet'], ['finished', j.finished && clock(j.finished)],
     ['ranks', j.ranks && count(j.ranks.nodes, 'node') + (j.ranks.host_network ? ' on the machines’ network' : ' on a private network')],
     ['place in the queue', j.place && number(j.place)], ['nodes', j.nodes && j.nodes.map((s) => names.short(s)).join(', ')],
     ['longest task', j.run_time_ns && span(j.run_time_ns / 1e6)], ['peak memory', j.peak_memory && bytes(j.peak_memory)], ['CPU time', j.cpu_time_ns && span(j.cpu_time_ns / 1e6)],

@@ -73,7 +73,7 @@ export class JobSearch {
     try {
       if (this.#text.trim() || this.#state) found = await ask('/api/jobs?' + query);
     } catch (e) {
-      found = { jobs: [], more: 0, unsearched: 0, scripts: {} };
+      found = { jobs: [], more: 0, unsearched: 0, scripts: {}, words: {} };
       error = e instanceof Error ? e.message : String(e);
     }
     if (query !== this.#query()) return; // a later search replaces this one

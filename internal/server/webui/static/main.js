@@ -253,7 +253,7 @@ function show() {
     parts.push(showJob(state.job));
   } else if (id && mesh && (mesh.jobs || []).some((j) => j.job === id)) { // what is known of it already
     const j = mesh.jobs.find((one) => one.job === id);
-    parts.push(h('section', { key: 'head', class: 'head' }, h('h1', null, name(j.name || 'job ' + shortID(id)), ' ', pill(j)), progress(j)), h('p', { key: 'asking', class: 'quiet' }, 'Loading…'));
+    parts.push(h('section', { key: 'head', class: 'head' }, h('h1', null, name(j.name || 'job ' + shortID(id)), ' ', pill(j, mesh.words[id])), progress(j)), h('p', { key: 'asking', class: 'quiet' }, 'Loading…'));
   } else if (folder() && state.folder && state.folder.path === folder()) {
     parts.push(filesView(state.folder, names, { upload, download, more: (n) => { state.folder.shown = n; show(); } }));
   } else if (!id && !folder() && mesh && (!mesh.silent || mesh.peers)) {

@@ -10,7 +10,7 @@ import { bytes, clock, count, inOrder, number, percent, shortID, span } from './
 import { isRepeating, scheduleProgress } from './schedule.js';
 import { scriptPhase } from './script.js';
 import { serviceLead, servicePill } from './service.js';
-import { specialPill, unassignedTasks, waitsForAbsentNodes } from './states.js';
+import { statePills, unassignedTasks } from './states.js';
 
 const maxSlots = 24; // drawn one by one; of more, a bar tells
 const jobsAtOnce = 25; // that are listed, until somebody wants more
@@ -154,7 +154,7 @@ function jobs(mesh, run, act, names) {
   }
   return [
     h('div', { class: 'scroll' }, h('table', { class: 'jobs' },
-      h('thead', null, h('tr', null, ['job', 'state', 'progress', 'elapsed', 'remaining', 'started'].map((t) => h('th', { scope: 'col' }, t)))),
+      h('thead', null, h('tr', null, ['job', 'state', 'progress', 'elapsed', 'remaining', 'submitted'].map((t) => h('th', { scope: 'col' }, t)))),
       h('tbody', null, pools.map((p) => poolRows(p, mesh.at, names)), rows))),
     mesh.jobs.length > shown && h('p', null, h('button', { onclick: () => act.more(shown + jobsAtOnce) }, 'Show more')),
     mesh.more > 0 && mesh.jobs.length <= shown && h('p', { class: 'quiet' }, count(mesh.more, 'older job') + ': ', h('code', null, 'meshnode job ls')),
@@ -180,26 +180,16 @@ function jobRow(j, mesh, names) {
   const took = j.started ? span((j.finished ? Date.parse(j.finished) : mesh.at) - Date.parse(j.started)) : '–';
   return h('tr', { key: j.job },
     h('th', { scope: 'row' }, h('a', { href: '#/job/' + j.job }, name(j.name || shortID(j.job))), j.name && h('small', { title: j.job }, ' ' + shortID(j.job)), j.person && !mesh.scripts[j.job] && h('small', null, ' · ', name(j.person))),
-    h('td', null, pill(j)),
+    h('td', null, pill(j, mesh.words[j.job])),
     h('td', null, mesh.scripts[j.job] ? scriptPhase(j, mesh.scripts[j.job], names) : progress(j)),
     h('td', null, took),
     h('td', { title: mesh.left[j.job] }, mesh.left[j.job]?.split(':')[0] || (ended(j) ? '' : '–')),
     h('td', null, j.started ? clock(j.started) : 'not yet'));
 }
 
-const marks = { failed: '✕', cancelled: '■', running: '▶', pending: '…', provisional: '✓' };
-const meanings = { provisional: 'The result is ready and is being replicated' };
-
 // pill is a job's state, by a sign, a word and a colour.
-export function pill(j) {
-  if (j.cause === 'replaced') return h('span', { class: 'pill final' }, '✓ replaced');
-  const special = specialPill(j);
-  if (special) return special;
-  const waits = j.waiting && (!j.running || waitsForAbsentNodes(j)) && !ended(j);
-  return [h('span', { class: 'pill ' + (waits ? 'waits' : j.state), title: waits ? j.waiting : meanings[j.state] },
-    (waits ? '!' : marks[j.state] || '') + ' ' + (waits ? 'waiting' + (j.place ? ', place ' + number(j.place) : '') : j.state)),
-  j.service && !ended(j) && servicePill(j.service),
-  j.commands_failed > 0 && [' ', h('span', { class: 'pill failed' }, '✕ ' + count(j.commands_failed, j.items ? 'item' : 'command') + ' failed')]];
+export function pill(j, word) {
+  return [statePills(j, word), j.service && !ended(j) && servicePill(j.service)];
 }
 
 export function progress(j) {

@@ -19,11 +19,10 @@ import { count, number } from './format.js';
  */
 
 /**
- * servicePill marks a service that is in a crash loop, or that is being replaced.
+ * servicePill marks a service that is being replaced.
  * @param {Service} s
  */
 export function servicePill(s) {
-  if (s.crash_loop) return [' ', h('span', { class: 'pill failed' }, '✕ crash loop')];
   return s.successor ? [' ', h('span', { class: 'pill pending' }, '… being replaced')] : null;
 }
 

@@ -5,7 +5,7 @@
 /** @typedef {import('./types.js').Job} Job */
 
 import { h } from './dom.js';
-import { clock, count } from './format.js';
+import { clock, count, number } from './format.js';
 import { isRepeating } from './schedule.js';
 
 /**
@@ -22,7 +22,7 @@ export function waitsAsPlanned(job) {
  * @param {Job} job
  * @returns {boolean}
  */
-export function waitsForAbsentNodes(job) {
+function waitsForAbsentNodes(job) {
   return job.cause === 'silent' || job.cause === 'away';
 }
 
@@ -71,20 +71,33 @@ export function failureCount(job) {
   return count(job.commands_failed, job.items ? 'item' : 'command') + ' failed';
 }
 
+/** @type {Record<string, [kind: string, mark: string] | undefined>} */
+const looks = {
+  running: ['running', '▶'],
+  finishing: ['provisional', '✓'],
+  succeeded: ['final', '✓'],
+  replaced: ['final', '✓'],
+  failed: ['failed', '✕'],
+  'crash loop': ['failed', '✕'],
+  cancelled: ['cancelled', '■'],
+  silent: ['waits', '!'],
+};
+
 /**
- * Returns the pills of a job in one of these states, or null for any other.
+ * Returns the pills for a job's state and its failures.
  * @param {Job} job
- * @returns {(Described | string)[] | null}
+ * @param {string} word the server's word for the state
+ * @returns {(Described | string)[]}
  */
-export function specialPill(job) {
-  const hasResult = job.state === 'final' || job.state === 'provisional';
-  if (hasResult && job.commands_failed > 0) return [pill('failed', '✕ ' + failureCount(job))];
-  if (job.state === 'final') return [pill('final', '✓ succeeded')];
-  const runsOnSchedule = isRepeating(job) && job.running > 0;
-  if (!runsOnSchedule && !waitsAsPlanned(job)) return null;
-  const waiting = job.cause === 'start_time' ? '… scheduled' : '… waiting';
-  const state = runsOnSchedule ? pill('running', '▶ running') : pill('pending', waiting);
-  return job.schedule?.latest_failed ? [state, ' ', pill('failed', '✕ latest run failed')] : [state];
+export function statePills(job, word) {
+  const [kind, mark] = looks[word] ?? (isHeldUp(job) ? ['waits', '!'] : ['pending', '…']);
+  const place = word === 'waiting' && job.place ? ', place ' + number(job.place) : '';
+  const state = pill(kind, `${mark} ${word}${place}`);
+  if (isRepeating(job) && !job.finished) {
+    return job.schedule?.latest_failed ? [state, ' ', pill('failed', '✕ latest run failed')] : [state];
+  }
+  const saysItAll = word === 'failed' && (job.items || job.parts) === 1;
+  return job.commands_failed > 0 && !saysItAll ? [state, ' ', pill('failed', failureCount(job))] : [state];
 }
 
 /**

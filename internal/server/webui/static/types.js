@@ -97,6 +97,7 @@
  * @property {Record<string, Forward[]> | null} forwards by job
  * @property {Record<string, Attempt[] | null>} attempts by job
  * @property {Record<string, Script | undefined>} scripts by job
+ * @property {Record<string, string>} words the state for people, by job
  */
 
 /**
@@ -135,6 +136,7 @@
  * @property {number} more
  * @property {number} unsearched
  * @property {Record<string, Script | undefined>} scripts by job
+ * @property {Record<string, string>} words the state for people, by job
  */
 
 /** @typedef {{cpu: number, memory: number, gpu: number, gpu_memory: number}} UsagePoint See api.UsagePoint. */

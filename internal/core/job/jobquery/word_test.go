@@ -1,0 +1,41 @@
+package jobquery
+
+import (
+	"testing"
+
+	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/protocol"
+)
+
+// TestWordSelectsItsJob checks each word, and that a query for the word finds the job.
+func TestWordSelectsItsJob(t *testing.T) {
+	const running = protocol.StateRunning
+	silent := []api.JobRun{{Task: "0/0"}}
+	for i, c := range []struct {
+		st   api.JobStatus
+		want string
+	}{
+		{api.JobStatus{State: protocol.StatePending}, Waiting},
+		{api.JobStatus{State: running, Waiting: "busy"}, Waiting},
+		{api.JobStatus{State: running, Commands: true, Parts: 1, Queued: 1}, Waiting},
+		{api.JobStatus{State: running, Waiting: "until", Cause: protocol.CauseStartTime}, Scheduled},
+		{api.JobStatus{State: running, Commands: true, Parts: 3, CommandsDone: 1, CommandsFailed: 1}, Running},
+		{api.JobStatus{State: running, Running: 2, Silent: silent, Waiting: "busy"}, Running},
+		{api.JobStatus{State: running, Running: 1, Silent: silent, Cause: protocol.CauseAway}, Silent},
+		{api.JobStatus{State: running, Commands: true, Parts: 1, CommandsDone: 1, Running: 1}, Finishing},
+		{api.JobStatus{State: protocol.StateProvisional}, Finishing},
+		{api.JobStatus{State: running, Service: &api.ServiceStatus{CrashLoop: true}}, CrashLoop},
+		{api.JobStatus{State: protocol.StateFinal}, Succeeded},
+		{api.JobStatus{State: protocol.StateFinal, CommandsFailed: 1}, Failed},
+		{api.JobStatus{State: protocol.StateFailed, Waiting: "stale"}, Failed},
+		{api.JobStatus{State: protocol.StateCancelled, CommandsFailed: 1}, Cancelled},
+		{api.JobStatus{State: protocol.StateCancelled, Cause: protocol.CauseReplaced, Service: &api.ServiceStatus{}}, Replaced},
+	} {
+		if got := Word(&c.st); got != c.want {
+			t.Errorf("case %d: got %q, want %q", i, got, c.want)
+		}
+		if q, err := Parse(api.JobQuery{States: []string{c.want}}); err != nil || !q.Matches(&c.st) {
+			t.Errorf("case %d: the state %q does not select the job: %v", i, c.want, err)
+		}
+	}
+}
