@@ -97,11 +97,7 @@ func (x *invocation) askForSetbacks(ctx context.Context, queries *sync.WaitGroup
 
 // latestRetry returns the newest job that retries an ended one, or the zero CID.
 func (x *invocation) latestRetry(ctx context.Context, st node.JobStatus) protocol.CID {
-	query := api.JobQuery{SkipBacklog: true}
-	if st.Started != nil {
-		query.Since = *st.Started
-	}
-	list, _ := x.node.FindJobs(ctx, query)
+	list, _ := x.node.FindJobs(ctx, api.JobQuery{RetryOf: st.Job}) // a node of an earlier release lists all jobs
 	for _, later := range list.Jobs {
 		if later.RetryOf == st.Job {
 			return later.Job

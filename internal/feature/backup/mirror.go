@@ -36,7 +36,7 @@ func isState(name string) bool {
 func isLeftOut(name string) bool {
 	leftOut := []string{
 		core.ScratchDir, core.TasksDir, "guests", "leftovers", "crash", "pkgs", "pool", "envs", "forward", "sandbox",
-		"meshnode.sock", "process.json", "restarting", pauseFile, "last-error.json", datadir.BackupFile, lostAndFound,
+		"meshnode.sock", "process.json", "restarting", "previous-program", pauseFile, "last-error.json", datadir.BackupFile, lostAndFound,
 	}
 	return slices.Contains(leftOut, name) || strings.HasPrefix(name, "meshnode.log")
 }

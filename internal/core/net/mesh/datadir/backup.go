@@ -27,7 +27,7 @@ const RestoreHint = "to use the backup, stop the original node, copy the backup 
 	"never run both, because they have the same identity"
 
 // Backup is the content of BackupFile. It records what the backup's disk may be unable to store. Its paths are relative
-// to the backup. Release f4779dd9 wrote only the first two fields.
+// to the backup. Release 0.5.0 wrote only the first two fields.
 type Backup struct {
 	Node     peer.ID `json:"node"`
 	Complete bool    `json:"complete"`
