@@ -112,6 +112,7 @@ meshnode job result JOB --node laptop --files other`,
 		run: func(x *invocation) error {
 			saves := out.Files != "" || out.Path != ""
 			takesPart := out.Node != "" || out.Partial
+			selects := saves || takesPart
 			switch {
 			case out.Parts && out.Path == "":
 				return x.usagef("--parts creates a folder: name it with --out")
@@ -127,7 +128,7 @@ meshnode job result JOB --node laptop --files other`,
 				return x.usagef("--force applies only to --files")
 			case out.DryRun && (!out.HasLocalFiles() || out.Path != ""):
 				return x.usagef("--dry-run lists what would change in a local directory: name one with --files, and omit --out")
-			case x.json && !out.HasLocalFiles() && (saves || takesPart):
+			case x.json && !out.HasLocalFiles() && selects:
 				return x.usage(errJSONResult)
 			}
 			out.Remote = &x.remote

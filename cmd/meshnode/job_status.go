@@ -123,7 +123,11 @@ func jobFacts(st node.JobStatus, d render.Description, known render.Names) [][]s
 		rows.Add("owner", st.Person)
 	}
 	rows.Add("submitter", known.Of(st.Submitter))
-	rows.Add("submitted", render.Time(st.Started))
+	if render.IsTerminal(os.Stdout) {
+		rows.Add("submitted", render.Time(st.Started))
+	} else { // scripts know the row by the name of its JSON field
+		rows.Add("started", render.Time(st.Started))
+	}
 	rows.Add("finished", render.Time(st.Finished))
 	rows = append(rows, d.Result...)
 	rows = append(rows, policyFacts(st, d, known)...)

@@ -96,7 +96,6 @@ func peerColumns(labelled, wide bool) []peerColumn {
 		{"PEER", func(p node.Peer) string { return render.ShortID(p.ID) }},
 		{"STATE", render.PeerState},
 		{"BUSY", render.IfOnline(func(p node.Peer) string { return fmt.Sprintf("%d/%d", p.Running, p.Slots) })},
-		{"QUEUED", render.IfOnline(func(p node.Peer) string { return strconv.Itoa(p.Queued) })},
 		{"LATENCY", render.IfOnline(render.Latency)},
 		{"STORES", render.IfOnline(stores)},
 		{"VERSION", func(p node.Peer) string { return render.OrDash(p.Version) }},
@@ -122,10 +121,10 @@ func peerRows(peers []node.Peer, wide bool) [][]string {
 		columns = append(columns, peerColumn{"PLATFORM", func(p node.Peer) string { return render.OrDash(strings.Join(p.Platform, ",")) }})
 	}
 	if wide || slices.ContainsFunc(peers, render.UnusualLink) {
-		columns = slices.Insert(columns, 6, peerColumn{"LINK", func(p node.Peer) string { return render.Link(p, peers) }})
+		columns = slices.Insert(columns, 5, peerColumn{"LINK", func(p node.Peer) string { return render.Link(p, peers) }})
 	}
 	if slices.ContainsFunc(peers, func(p node.Peer) bool { return len(p.GPUs)+len(p.Resources) > 0 }) {
-		columns = slices.Insert(columns, 5, peerColumn{"RESOURCES", resourceUse})
+		columns = slices.Insert(columns, 4, peerColumn{"RESOURCES", resourceUse})
 	}
 	if slices.ContainsFunc(peers, func(p node.Peer) bool { return p.Portable }) {
 		columns = slices.Insert(columns, 3, peerColumn{"PORTABLE", portability})
@@ -136,6 +135,9 @@ func peerRows(peers []node.Peer, wide bool) [][]string {
 	if slices.ContainsFunc(peers, func(p node.Peer) bool { return p.Person != "" }) {
 		columns = slices.Insert(columns, 2, peerColumn{"PERSON", func(p node.Peer) string { return render.OrDash(p.Person) }})
 	}
+	// It comes last, because scripts rely on the positions of the others.
+	columns = append(columns, peerColumn{"QUEUED", render.IfOnline(func(p node.Peer) string { return strconv.Itoa(p.Queued) })})
+
 	rows := make([][]string, 1+len(peers))
 	for _, c := range columns {
 		rows[0] = append(rows[0], c.head)

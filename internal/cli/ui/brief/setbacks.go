@@ -2,11 +2,11 @@ package brief
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/meshnode/meshnode/internal/base/quantity"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
+	"github.com/meshnode/meshnode/internal/core/task/shellcmd"
 )
 
 // Setbacks returns a row each for the job's lost runs, its attempts, and the files that its script has left on the
@@ -51,22 +51,26 @@ func (j Job) leftBehind() string {
 	if end == nil {
 		return ""
 	}
-	names := slices.Clone(end.Left)
-	for _, f := range end.OnNode {
-		names = append(names, f.Path)
+	var texts []string
+	if len(end.OnNode) > 0 {
+		paths := render.Map(end.OnNode, func(f shellcmd.NodeFile) string { return f.Path })
+		texts = append(texts, listFirst(paths)+" stayed at that path on the worker")
 	}
-	if len(names) == 0 {
-		return ""
+	if len(end.Left) > 0 {
+		texts = append(texts, listFirst(end.Left)+" stayed on the worker")
 	}
+	if len(end.Left) > 0 && end.Kept {
+		texts = append(texts, "within three days, fetch with: "+j.command("result")+" --leftovers --files DIR")
+	}
+	return strings.Join(texts, "; ")
+}
 
-	names = render.Map(names, func(name string) string { return shorten(name, maxQuoted/maxListed) })
-	text := strings.Join(names[:min(len(names), maxListed)], ", ")
-	if len(names) > maxListed { // a report does not count them all
+// listFirst names the first of some files. A report does not count them all.
+func listFirst(names []string) string {
+	first := render.Map(names[:min(len(names), maxListed)], func(name string) string { return shorten(name, maxQuoted/maxListed) })
+	text := strings.Join(first, ", ")
+	if len(names) > maxListed {
 		text += " and more"
-	}
-	text += " stayed on the worker"
-	if end.Kept {
-		text += "; within three days, fetch with: " + j.command("result") + " --leftovers --files DIR"
 	}
 	return text
 }

@@ -47,9 +47,9 @@ type Worker interface {
 	Backlog(ctx context.Context) (tasks, messages int, err error)
 	// SendLedger sends a job's whole ledger to its coordinators until they acknowledge it.
 	SendLedger(ctx context.Context, job protocol.CID) error
-	// HandOverJobs gives other nodes the jobs that wait on disk, and those that are not Jobs.Bulky. Without isLeaving, one
+	// HandOverJobs gives other nodes the jobs that wait on disk, and those that are not Jobs.Bulky. Without forGood, one
 	// other copy is enough. It returns how many have none, and why.
-	HandOverJobs(ctx context.Context, isLeaving bool, progress func(done, total int)) (stranded int, why error)
+	HandOverJobs(ctx context.Context, forGood bool, progress func(done, total int)) (stranded int, why error)
 }
 
 // Entries is the replicated store of names, keys and pins.
@@ -101,8 +101,8 @@ type DrainConfig struct {
 	// HandKeys passes the keys of jobs' variables on to other nodes. It returns the jobs that cannot run without this
 	// node nevertheless, or nil.
 	HandKeys func(context.Context) *api.BlockedJobs
-	// HandUsage sends the hours that this node has recorded to other nodes. Without isLeaving, the node is expected back.
-	HandUsage func(ctx context.Context, isLeaving bool)
+	// HandUsage sends the hours that this node has recorded to other nodes. Without forGood, the node is expected back.
+	HandUsage func(ctx context.Context, forGood bool)
 	// Quiesce waits for incoming copies, and pins legacy content, which other nodes would otherwise
 	// keep only for a time.
 	Quiesce func(context.Context) error

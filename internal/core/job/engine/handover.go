@@ -157,11 +157,11 @@ func (e *Engine) acceptJob(ctx context.Context, from peer.ID, handed protocol.Ha
 }
 
 // HandOverJobs is reconcile.Reconciler.Leave.
-func (e *Engine) HandOverJobs(ctx context.Context, isLeaving bool, progress func(done, total int)) (stranded int, why error) {
+func (e *Engine) HandOverJobs(ctx context.Context, forGood bool, progress func(done, total int)) (stranded int, why error) {
 	if err := e.do(ctx, func(time.Time) { e.loop.writer.archiveEnded(e.loop.jobs) }); err != nil {
 		return 0, err
 	}
-	return e.reconciler.Leave(ctx, isLeaving, progress)
+	return e.reconciler.Leave(ctx, forGood, progress)
 }
 
 // Shortage is reconcile.Reconciler.Shortage.

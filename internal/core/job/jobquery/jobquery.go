@@ -28,6 +28,10 @@ type state struct {
 	test   func(*api.JobStatus) bool
 }
 
+func (s state) applies(phase protocol.Phases, st *api.JobStatus) bool {
+	return s.phases&phase != 0 && (s.test == nil || s.test(st))
+}
+
 const finalPhases = protocol.PhaseSucceeded | protocol.PhaseFlawed
 
 var states = []state{
@@ -129,7 +133,7 @@ func (q *Query) Matches(st *api.JobStatus) bool {
 		return false
 	}
 
-	applies := func(s state) bool { return s.phases&b.Phase != 0 && (s.test == nil || s.test(st)) }
+	applies := func(s state) bool { return s.applies(b.Phase, st) }
 	return len(q.states) == 0 || slices.ContainsFunc(q.states, applies)
 }
 

@@ -1,6 +1,8 @@
 package jobquery
 
 import (
+	"slices"
+
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -63,4 +65,18 @@ func StageLabel(kind protocol.StageKind, name string) string {
 		return "result"
 	}
 	return name
+}
+
+// IsShownAs is stricter than Matches about the query's states: a state that is also a word must be the job's Word. For
+// example, the state running matches an idle schedule, whose JSON has that state, but its word is scheduled.
+func (q *Query) IsShownAs(st *api.JobStatus) bool {
+	words := []string{Scheduled, Waiting, Running, Silent, Finishing, Succeeded, Failed, Cancelled, Replaced}
+	phase := protocol.PhaseOf(st.State, st.CommandsFailed)
+	isShown := func(s state) bool {
+		if slices.Contains(words, s.word) {
+			return s.word == Word(st)
+		}
+		return s.applies(phase, st)
+	}
+	return len(q.states) == 0 || slices.ContainsFunc(q.states, isShown)
 }

@@ -39,3 +39,26 @@ func TestWordSelectsItsJob(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyTheShownWordSelectsAJobForAChange(t *testing.T) {
+	idle := api.JobStatus{State: protocol.StateRunning, Waiting: "until", Cause: protocol.CauseStartTime}
+	partlySilent := api.JobStatus{State: protocol.StateRunning, Running: 2, Silent: []api.JobRun{{Task: "0/0"}}}
+	for _, c := range []struct {
+		st     api.JobStatus
+		states []string
+		want   bool
+	}{
+		{idle, nil, true},
+		{idle, []string{Running}, false},
+		{idle, []string{Running, Scheduled}, true},
+		{idle, []string{Open}, true},
+		{idle, []string{Running, Ended}, false},
+		{partlySilent, []string{Silent}, false},
+		{api.JobStatus{State: protocol.StateCancelled}, []string{"canceled"}, true},
+	} {
+		q, err := Parse(api.JobQuery{States: c.states})
+		if got := q.IsShownAs(&c.st); err != nil || got != c.want {
+			t.Errorf("a job that is %s, with the states %q: got %t, %v", Word(&c.st), c.states, got, err)
+		}
+	}
+}

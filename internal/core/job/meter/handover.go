@@ -84,19 +84,19 @@ func (r *Reporter) Run(ctx context.Context) {
 	}
 }
 
-// HandOver is called when this node has stopped working. With isLeaving, it sends its record to other nodes, and also its
+// HandOver is called when this node has stopped working. With forGood, it sends its record to other nodes, and also its
 // copies of other records. Otherwise the node is expected back, and only completes the copies that it keeps current.
-func (r *Reporter) HandOver(ctx context.Context, isLeaving bool) {
+func (r *Reporter) HandOver(ctx context.Context, forGood bool) {
 	var errs []error
-	if r.Cluster.HasRole(r.Cluster.ID(), protocol.RoleWork) && (isLeaving || r.keepsCopiesCurrent()) {
+	if r.Cluster.HasRole(r.Cluster.ID(), protocol.RoleWork) && (forGood || r.keepsCopiesCurrent()) {
 		errs = append(errs, r.sendOwn(ctx, true))
 	}
-	if isLeaving {
+	if forGood {
 		for _, id := range r.copies.nodes() {
 			errs = append(errs, r.passOn(ctx, id))
 		}
 	}
-	if err := cmp.Or(errs...); err != nil && isLeaving {
+	if err := cmp.Or(errs...); err != nil && forGood {
 		r.Meter.log.Warn("failed to hand over the usage that this node has recorded; meshnode usage will lack it", "error", err)
 	}
 }

@@ -15,7 +15,7 @@ import (
 // ReadAttempts reads at most this many logs, and stops after this many bytes.
 const (
 	maxLogs     = 1000
-	maxLogBytes = 32 << 20
+	maxLogBytes = 4 << 20
 )
 
 // LostRun is a run that had started, and that its node has neither finished nor reported as failed.

@@ -17,9 +17,9 @@ import (
 const leaveTries = 5
 
 // Leave gives the parked and the self-contained jobs of a draining node to those that should hold them now. Without
-// isLeaving, one other holder is enough. It reports its progress as the numbers of jobs done and in all, and returns how
+// forGood, one other holder is enough. It reports its progress as the numbers of jobs done and in all, and returns how
 // many have no other holder, and why.
-func (r *Reconciler) Leave(ctx context.Context, isLeaving bool, progress func(done, total int)) (stranded int, why error) {
+func (r *Reconciler) Leave(ctx context.Context, forGood bool, progress func(done, total int)) (stranded int, why error) {
 	release, err := r.turn.Take(ctx)
 	if err != nil {
 		return 0, err
@@ -28,14 +28,14 @@ func (r *Reconciler) Leave(ctx context.Context, isLeaving bool, progress func(do
 
 	c := r.cfg.Cluster
 	d := &departure{
-		cfg: &r.cfg, isLeaving: isLeaving, failed: map[peer.ID]error{},
+		cfg: &r.cfg, forGood: forGood, failed: map[peer.ID]error{},
 		members: catalog.Members{Live: c.Others(c.Storing()), Portables: c.PortableCoordinators()},
 	}
 	var rows []catalog.Row
 	done, total, buckets := 0, r.cfg.Catalog.Count(0), r.cfg.Catalog.Buckets()
 	for i, b := range buckets {
 		sums, err := r.cfg.Catalog.Sums(b)
-		if err == nil && (isLeaving || !r.isElsewhere(b, sums, d.members.Live)) {
+		if err == nil && (forGood || !r.isElsewhere(b, sums, d.members.Live)) {
 			rows, err = d.appendRows(ctx, rows, b)
 		}
 		if err != nil {
@@ -68,7 +68,7 @@ func (r *Reconciler) isElsewhere(b protocol.JobBucket, sums catalog.Sums, live [
 // departure is one run of Leave.
 type departure struct {
 	cfg     *Config
-	isLeaving bool
+	forGood bool
 	members catalog.Members
 	failed  map[peer.ID]error // the nodes that are not asked again
 }
@@ -95,7 +95,7 @@ func (d *departure) deliver(ctx context.Context, rows []catalog.Row) (stranded i
 
 	isHeld := map[protocol.CID]bool{}
 	for _, id := range d.members.Live {
-		wanted := slices.DeleteFunc(byPeer[id], func(r catalog.Row) bool { return isHeld[r.Job] && !d.isLeaving })
+		wanted := slices.DeleteFunc(byPeer[id], func(r catalog.Row) bool { return isHeld[r.Job] && !d.forGood })
 		missing := map[protocol.CID]bool{}
 		for _, r := range d.deliverTo(ctx, id, wanted) {
 			missing[r.Job] = true
