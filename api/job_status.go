@@ -19,7 +19,7 @@ type JobStatus struct {
 	Done       int             `json:"done"`
 	Running    int             `json:"running"`
 	Queued     int             `json:"queued"`
-	Executions int             `json:"executions"` // task runs, including repeated ones
+	Executions int             `json:"executions"` // task runs, including repeated runs of programs
 	Root       protocol.CID    `json:"root"`
 	Stewards   []peer.ID       `json:"stewards"` // the job's coordinators, in rank order
 	Workers    map[peer.ID]int `json:"workers"`  // tasks completed by each worker

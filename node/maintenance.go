@@ -13,6 +13,7 @@ import (
 	"github.com/meshnode/meshnode/internal/base/lifetime"
 	"github.com/meshnode/meshnode/internal/core"
 	"github.com/meshnode/meshnode/internal/core/data/repair"
+	"github.com/meshnode/meshnode/internal/core/net/mesh/datadir"
 	"github.com/meshnode/meshnode/storage"
 )
 
@@ -156,8 +157,14 @@ func (n *Node) Check(ctx context.Context, rate int64, progress Progress) (Checke
 
 // CheckDir checks the store in the directory of a node that is not running. It removes damaged blocks,
 // which the node fetches again when it starts, and rebuilds a database that cannot be opened. It fails
-// with ErrInUse if the node is running, and with fs.ErrNotExist if there is no store.
+// with ErrInUse if the node is running, with fs.ErrNotExist if there is no store, and with ErrInput for an
+// incomplete backup.
 func CheckDir(ctx context.Context, dir string, rate int64, progress Progress) (Checked, error) {
+	if datadir.IsBackup(dir) {
+		if _, err := datadir.ReadCompleteBackup(dir); err != nil {
+			return Checked{Stopped: true}, err
+		}
+	}
 	store := filepath.Join(dir, core.StoreDir)
 	if _, err := os.Stat(store); errors.Is(err, fs.ErrNotExist) {
 		return Checked{Stopped: true}, fmt.Errorf("%s: no node has stored anything there: %w", dir, fs.ErrNotExist)

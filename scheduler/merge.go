@@ -198,9 +198,11 @@ func (p *Plan) failsProvisionally() bool { return p.Ledger.merges && p.traits.Me
 
 // reducesRuns reports whether the job's programs may have side effects, so that its coordinator compares their runs.
 func (p *Plan) reducesRuns() bool {
-	runsSingly := p.Manifest.Policy.NoBackups && p.Manifest.Mode != protocol.Strict
-	return p.Ledger.merges || runsSingly && !p.traits.Replicas
+	return p.Ledger.merges || runsSingly(p.Manifest) && !p.traits.Replicas
 }
+
+// runsSingly reports whether a job has no backup runs, and accepts runs whose results differ.
+func runsSingly(m *protocol.Manifest) bool { return m.Policy.NoBackups && m.Mode != protocol.Strict }
 
 // wantsOneRun reports whether two live runs of task k are reduced to one. A job that allows backup runs takes the first
 // result instead, or a stuck run would block it.

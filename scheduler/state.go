@@ -37,7 +37,7 @@ func (p *Plan) State() protocol.JobState {
 		ItemsDone: p.itemsDone(),
 
 		Workers:    p.Ledger.workers(),
-		Executions: p.Ledger.executions(),
+		Executions: p.Ledger.executions() - repeatedConcats(p),
 		FailedRuns: p.Ledger.facts.failed,
 		Ambiguous:  p.ambiguous || p.rivalRoots(),
 		Distrusted: p.Distrusted(),
@@ -272,4 +272,18 @@ func (p *Plan) NewRuns(stage int, have []byte) []protocol.TaskRun {
 	}
 	slices.SortFunc(out, func(a, b protocol.TaskRun) int { return a.Task.Compare(b.Task) })
 	return out
+}
+
+// repeatedConcats counts the second receipts of the tasks that only assemble the result. They are not runs of a user's
+// program, and happen without any fault: a worker signs a concat of one part unasked, while it may also be awarded.
+func repeatedConcats(p *Plan) (n int) {
+	if p.Ledger.receipts == p.Done() {
+		return 0
+	}
+	p.Ledger.tasks.each(func(k protocol.Key, r *record) {
+		if p.Manifest.Stages[k.Stage].Kind == protocol.ConcatStage && len(r.receipts) > 1 {
+			n += len(r.receipts) - 1
+		}
+	})
+	return n
 }

@@ -44,13 +44,18 @@ func TestTwoPeopleShareTheTrash(t *testing.T) {
 	if !slices.Equal(steps, want) {
 		t.Errorf("the dry run shows %+v, want %+v", steps, want)
 	}
-	ada.shows("--force would replace it", "fs", "restore", "--dry-run", "/lab")
+	if out, _, status := ada.run("fs", "restore", "--dry-run", "/lab"); status != 1 || !strings.Contains(out, "--force would replace it") {
+		t.Errorf("the dry run of a restore that would fail has the status %d, and shows: %s", status, out)
+	}
 	ada.fails(1, "/lab/b", "cat", "/lab/b")
 	ada.fails(1, "something else now: /lab/a", "fs", "restore", "/lab")
 	ada.must("fs", "restore", "--force", "/lab")
 	if got := bob.must("cat", "/lab/a", "/lab/b", "/lab/bob.csv"); got != "oldbfinal" {
 		t.Errorf("after the restore, the files hold %q", got)
 	}
+
+	ada.fails(1, "the trash has nothing", "fs", "restore", "--force", "/lab/bo[b].csv")
+	ada.fails(0, "nothing in the trash", "fs", "trash", "--empty", "/lab/bo[b].csv")
 
 	own := ada.onTerminal(m.dir, "fs", "trash", "--empty", "/lab/a")
 	own.press("", "deleted 1 file")

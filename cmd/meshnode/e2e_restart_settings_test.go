@@ -131,7 +131,7 @@ func badValues(t *testing.T, dir, foreignToken string) map[string][]badValue {
 		"spread-above":    malformed,
 		"start-timeout":   {{value: "0s", reason: inFile}},
 		"stop-timeout":    {{value: "-1s", reason: inFile}},
-		"store-quota":     malformed,
+		"store-quota":     {malformed[0], {value: "10", reason: "add a unit"}},
 		"task-disk":       malformed,
 		"task-memory":     malformed,
 		"when-idle":       malformed,

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -37,6 +38,10 @@ names those paths and fails. It can then be repeated. --force replaces those fil
 				return showRestorePlan(x, q)
 			}
 
+			if err := checkForcedRestore(x, q); err != nil {
+				return err
+			}
+
 			show := progress.New(os.Stderr, "restoring")
 			report := func(done, total int64) { show.Steps(fmt.Sprintf("%d/%d paths", done, total), int(done), int(total)) }
 			done, err := route.Restore.Call(x.ctx, x.node, q, report)
@@ -54,19 +59,49 @@ names those paths and fails. It can then be repeated. --force replaces those fil
 	return cmd
 }
 
+// checkForcedRestore refuses --force for an existing folder if the node's release would also take back the last save of
+// each file in it.
+func checkForcedRestore(x *invocation, q route.Name) error {
+	if !q.Restore.Force || q.Restore.ID != "" {
+		return nil
+	}
+	if hasPlans, err := x.node.Has(x.ctx, route.PlanRestore.Route); hasPlans || err != nil {
+		return err
+	}
+	if info, err := x.tree.Stat(x.ctx, q.Path); err != nil || info.Kind != api.KindFolder {
+		return nil
+	}
+	return fmt.Errorf("%w, whose --force would also revert the files in %s that were not removed", route.ErrOldNode, q.Path)
+}
+
 // restoreActions describes the actions of a restore.
 var restoreActions = map[api.RestoreAction]string{
 	api.RestoreCreate:      "create",
 	api.RestoreReplace:     "replace",
-	api.RestoreTaken:       "taken; --force would replace it",
+	api.RestoreTaken:       "has another file; --force would replace it",
 	api.RestoreBlocked:     "blocked by a folder",
 	api.RestoreUnavailable: "no live node has the content",
 }
 
 func showRestorePlan(x *invocation, q route.Name) error {
 	steps, err := route.PlanRestore.Call(x.ctx, x.node, q)
-	if err != nil || x.json {
-		return x.printJSON(steps, restoreHint(x, q, err))
+	if err != nil {
+		return restoreHint(x, q, err)
+	}
+	if err := printRestoreSteps(x, steps); err != nil {
+		return err
+	}
+
+	wouldFail := func(s api.RestoreStep) bool { return s.Action != api.RestoreCreate && s.Action != api.RestoreReplace }
+	if slices.ContainsFunc(steps, wouldFail) {
+		return errors.New("the restore would leave out some of these paths, and fail")
+	}
+	return nil
+}
+
+func printRestoreSteps(x *invocation, steps []api.RestoreStep) error {
+	if x.json {
+		return x.printJSON(steps, nil)
 	}
 	if len(steps) == 0 {
 		fmt.Fprintln(x.stderr, "nothing would change")

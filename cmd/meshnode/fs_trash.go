@@ -45,7 +45,7 @@ removed.`,
 			case err != nil || x.json:
 				return x.printJSON(entries, err)
 			case len(entries) == 0:
-				fmt.Fprintln(x.stderr, "nothing in the trash")
+				fmt.Fprintln(x.stderr, "nothing in the trash at "+termtext.Printable(name))
 				return nil
 			case empty:
 				return x.println("deleted " + describeSize(entries))

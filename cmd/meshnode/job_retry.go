@@ -25,12 +25,9 @@ complete: it includes the commands that had succeeded.
 
 The commands get the files that were sent originally. SCRIPT is a fixed version of the
 job's script. Scripts continue from their checkpoints, unless you replace a file.
+If JOB has been retried before, its latest retry is continued instead.
 
-If JOB has been retried before, its latest retry is continued instead, with that retry's
-files, results and checkpoints. A retry that you have removed does not count.
-
-JOB may also be a durable call from Go. It takes no options, and is retried only once: a
-second retry prints the same ID.`,
+JOB may also be a durable call from Go. It takes no options, and is retried only once.`,
 		example: `meshnode job logs --failed JOB
 meshnode job result "$(meshnode job retry --wait JOB fixed.sh)"
 meshnode job retry JOB --file config.yaml --timeout 2h`,

@@ -107,7 +107,10 @@ func emptyFlag(cmd *cobra.Command) error {
 	}
 	var err error
 	cmd.Flags().Visit(func(f *pflag.Flag) {
-		text := strings.Trim(f.Value.String(), `[]"`)
+		text := f.Value.String()
+		if f.Value.Type() != "string" { // a list prints its brackets and quotes
+			text = strings.Trim(text, `[]"`)
+		}
 		if err == nil && text == "" && strings.HasPrefix(f.Value.Type(), "string") {
 			err = fmt.Errorf("--%s is empty: omit the flag, or check for an unset variable", f.Name)
 		}

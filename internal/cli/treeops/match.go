@@ -15,23 +15,13 @@ import (
 	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/base/quantity"
 	"github.com/meshnode/meshnode/internal/base/shellword"
+	"github.com/meshnode/meshnode/internal/core/data/meshfs/namespace"
 	"github.com/meshnode/meshnode/internal/server/localapi"
 	"github.com/meshnode/meshnode/node"
 )
 
 // HasWildcard reports whether name contains * or ?.
 func HasWildcard(name string) bool { return strings.ContainsAny(name, "*?") }
-
-// escapeBrackets escapes the brackets in the path elements that contain no * or ?.
-func escapeBrackets(pattern string) string {
-	parts := strings.Split(pattern, "/")
-	for i, part := range parts {
-		if !HasWildcard(part) {
-			parts[i] = strings.NewReplacer(`\`, `\\`, "[", `\[`).Replace(part)
-		}
-	}
-	return strings.Join(parts, "/")
-}
 
 // Expand expands the patterns in args, which the user's shell cannot do for the shared tree. As
 // in a shell, a pattern without matches is kept, and the command then reports it as missing.
@@ -69,7 +59,7 @@ func expandAll(ctx context.Context, t *localapi.Tree, args []string, allowBracke
 func expand(ctx context.Context, t *localapi.Tree, arg string) (found []string, byBrackets bool, err error) {
 	brackets := strings.Contains(arg, "[")
 	if HasWildcard(arg) {
-		if found, err = match(ctx, t, escapeBrackets(arg)); err != nil || len(found) > 0 {
+		if found, err = match(ctx, t, namespace.EscapeBrackets(arg)); err != nil || len(found) > 0 {
 			return found, false, err
 		}
 	} else if brackets {
@@ -78,7 +68,7 @@ func expand(ctx context.Context, t *localapi.Tree, arg string) (found []string, 
 			return []string{arg}, false, nil
 		}
 	}
-	if brackets && escapeBrackets(arg) != arg {
+	if brackets && namespace.EscapeBrackets(arg) != arg {
 		if found, err = match(ctx, t, arg); err != nil || len(found) > 0 {
 			return found, true, err
 		}

@@ -17,6 +17,7 @@ import (
 	"fmt"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
@@ -49,6 +50,9 @@ type Source struct {
 // To backs the node up to a directory, which must be new, empty, or an earlier backup of the same node. Progress
 // receives the blocks that are done, and their total. To returns soon after ctx is done, even if the disk hangs.
 func (s Source) To(ctx context.Context, dir string, progress api.Progress) (api.BackedUp, error) {
+	if strings.ContainsRune(dir, 0) { // the writer gets it as an argument
+		return api.BackedUp{}, fmt.Errorf("%w: the name of a directory must not contain a NUL byte", api.ErrInput)
+	}
 	done := api.BackedUp{Dir: dir}
 	err := errOutdated
 	for attempt := 0; attempt < maxAttempts && errors.Is(err, errOutdated); attempt++ {

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/meshnode/meshnode/internal/base/cause"
+	"github.com/meshnode/meshnode/internal/base/quantity"
 	"github.com/meshnode/meshnode/internal/cli/jobs/enter"
 	"github.com/meshnode/meshnode/internal/cli/node/config"
 	"github.com/meshnode/meshnode/internal/core/net/mesh"
@@ -22,10 +23,17 @@ import (
 	"github.com/meshnode/meshnode/protocol"
 )
 
+// minQuota is the least store-quota into which a node restarts. A smaller one lacks its unit, and the node could not keep
+// its scripts through the restart that corrects it.
+const minQuota = 1 << 20
+
 // Check makes the checks of Run for the node that is running in home, and leaves that node alone.
 func Check(ctx context.Context, home config.Home, o *Options) error {
 	if err := o.resolve(home); err != nil {
 		return err
+	}
+	if quota := o.Config.Quota; quota > 0 && quota < minQuota {
+		return fmt.Errorf("store-quota is %s, which leaves no room for any job; add a unit, as in 10GiB", quantity.Count(int(quota), "byte"))
 	}
 	own, err := findOwnPorts(ctx, home, o.Config.Dir)
 	if err != nil {

@@ -122,6 +122,9 @@ func repeats(stages []api.StageShare, workers []api.WorkerShare) int {
 	}
 	for _, s := range stages {
 		n -= s.Done
+		if s.Kind == protocol.ConcatStage { // the user has not written those tasks
+			n -= max(0, s.Runs-s.Failed-s.Done)
+		}
 	}
 	return max(0, n)
 }

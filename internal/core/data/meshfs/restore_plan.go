@@ -68,7 +68,7 @@ func (t *Tree) PlanRestore(ctx context.Context, pattern string, o api.RestoreOpt
 }
 
 func (t *Tree) planRestore(ctx context.Context, pattern string, o api.RestoreOptions) (*restorePlan, error) {
-	byPath, history, err := t.selectTrash(ctx, pattern)
+	byPath, history, err := t.selectTrash(ctx, pattern, o.Force)
 	if err != nil {
 		return nil, err
 	}
@@ -147,7 +147,7 @@ func describeAbsence(pattern, id string, byPath map[string][]*trash.Removal) str
 			}
 		}
 	}
-	return text + "; the trash has only older versions and the contents of earlier folders"
+	return text + "; the trash has only the contents of earlier folders, and older versions, which a restore of each file brings back"
 }
 
 // dirsByDepth returns the directories of some items and all above those, from the root down, with no actions yet.

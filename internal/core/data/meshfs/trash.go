@@ -105,7 +105,7 @@ func isSame(a, b api.FileInfo) bool {
 }
 
 // selectTrash returns the removals that a path or a pattern selects, as trash.Select does, and the whole trash.
-func (t *Tree) selectTrash(ctx context.Context, pattern string) (map[string][]*trash.Removal, *trash.History, error) {
+func (t *Tree) selectTrash(ctx context.Context, pattern string, destructive bool) (map[string][]*trash.Removal, *trash.History, error) {
 	clean, err := namespace.Clean(pattern)
 	if err != nil {
 		return nil, nil, err
@@ -125,12 +125,12 @@ func (t *Tree) selectTrash(ctx context.Context, pattern string) (map[string][]*t
 			marks = append(marks, mark)
 		}
 	}
-	return trash.Select(trash.Group(items), clean), trash.NewHistory(items, marks), nil
+	return trash.Select(trash.Group(items), clean, destructive), trash.NewHistory(items, marks), nil
 }
 
 // listTrash is like selectTrash, but returns one list, the latest first.
-func (t *Tree) listTrash(ctx context.Context, pattern string) (all []*trash.Removal, _ error) {
-	byPath, _, err := t.selectTrash(ctx, pattern)
+func (t *Tree) listTrash(ctx context.Context, pattern string, destructive bool) (all []*trash.Removal, _ error) {
+	byPath, _, err := t.selectTrash(ctx, pattern, destructive)
 	for _, removals := range byPath {
 		all = append(all, removals...)
 	}
@@ -140,7 +140,7 @@ func (t *Tree) listTrash(ctx context.Context, pattern string) (all []*trash.Remo
 
 // Trash lists the trash at and below a path or a pattern, the latest first.
 func (t *Tree) Trash(ctx context.Context, pattern string) ([]api.TrashEntry, error) {
-	removals, err := t.listTrash(ctx, pattern)
+	removals, err := t.listTrash(ctx, pattern, false)
 	if err != nil {
 		return nil, err
 	}
@@ -150,7 +150,7 @@ func (t *Tree) Trash(ctx context.Context, pattern string) ([]api.TrashEntry, err
 
 // EmptyTrash deletes what Trash would list, and returns that.
 func (t *Tree) EmptyTrash(ctx context.Context, pattern string) ([]api.TrashEntry, error) {
-	removals, err := t.listTrash(ctx, pattern)
+	removals, err := t.listTrash(ctx, pattern, true)
 	if err == nil {
 		err = t.dropItems(ctx, itemsOf(removals))
 	}

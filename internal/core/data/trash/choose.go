@@ -112,7 +112,8 @@ func (h *History) Choose(q Request) []Item {
 
 	latest := q.Removals[0]
 	if latest.Path == q.Path {
-		return latestItems(latest.Items)
+		isPartOfSave := func(item Item) bool { return item.Backup && item.Info.Path != q.Path }
+		return slices.DeleteFunc(latestItems(latest.Items), isPartOfSave)
 	}
 	return h.missing(q, latest.At) // the directory was moved, or removed permanently
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/core/data/meshfs/namespace"
 )
 
 // maxPause is the longest pause between two steps of one action, such as the removal of a directory whose entries are
@@ -136,10 +137,15 @@ func (x index) complete(dir *Removal) {
 
 // Select returns the parts of some removals that are at or below a clean path, in the same order. If no part matches,
 // the path is a path.Match pattern. The result has a list for each path that the pattern matches.
-func Select(all []*Removal, pattern string) map[string][]*Removal {
+//
+// A caller that erases or replaces files is destructive. Brackets then count only beside * or ?.
+func Select(all []*Removal, pattern string, destructive bool) map[string][]*Removal {
 	literal := func(name string) (string, bool) { return pattern, IsWithin(name, pattern) }
 	if found := selectBy(all, literal); len(found) > 0 {
 		return found
+	}
+	if destructive {
+		pattern = namespace.EscapeBrackets(pattern)
 	}
 	depth := strings.Count(pattern, "/")
 	return selectBy(all, func(name string) (string, bool) {

@@ -64,7 +64,7 @@ func TestGroup(t *testing.T) {
 	if got, want := describe(removals), []string{"/d 4", "/other 1", "/d/long ago 1"}; !slices.Equal(got, want) {
 		t.Errorf("the removals are %q, want %q", got, want)
 	}
-	if got, want := describe(Select(removals, "/d/s*")["/d/sub"]), []string{"/d/sub 2"}; !slices.Equal(got, want) {
+	if got, want := describe(Select(removals, "/d/s*", false)["/d/sub"]), []string{"/d/sub 2"}; !slices.Equal(got, want) {
 		t.Errorf("a pattern selects %q, want %q", got, want)
 	}
 }
@@ -110,6 +110,8 @@ func TestChoose(t *testing.T) {
 	}
 	removed := []Item{within(1, api.KindLink, "/d/a"), within(1, api.KindFolder, "/d")}
 	removed[0].Version = 0
+	backup := itemAt(1, api.KindLink, "/d/a~")
+	backup.Backup = true
 	for what, c := range map[string]struct {
 		items  []Item
 		marks  []Mark
@@ -132,12 +134,15 @@ func TestChoose(t *testing.T) {
 			items: append(removed[:2:2], itemAt(5, api.KindLink, "/d/b"), within(9, api.KindFolder, "/d")),
 			marks: []Mark{Returned(removed[1], epoch.Add(time.Minute))}, exists: true, want: []string{"/d", "/d/a"},
 		},
+		"the folder was removed just after a save": {
+			items: []Item{backup, itemAt(2, api.KindLink, "/d/a"), itemAt(3, api.KindFolder, "/d")}, want: []string{"/d", "/d/a"},
+		},
 		"the folder stays": {
 			items:  []Item{itemAt(1, api.KindLink, "/d/a"), itemAt(2, api.KindLink, "/d/b"), itemAt(3, api.KindLink, "/d/a")},
 			exists: true, want: []string{"/d/a", "/d/b"},
 		},
 	} {
-		q := Request{Path: "/d", Removals: Select(Group(c.items), "/d")["/d"], Dirs: map[string]bool{"/d": c.exists}, Now: epoch}
+		q := Request{Path: "/d", Removals: Select(Group(c.items), "/d", false)["/d"], Dirs: map[string]bool{"/d": c.exists}, Now: epoch}
 		var got []string
 		for _, item := range NewHistory(c.items, c.marks).Choose(q) {
 			got = append(got, item.Info.Path)

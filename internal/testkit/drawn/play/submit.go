@@ -287,21 +287,21 @@ func (p *player) retry(op story.Op) bool {
 
 	j.Submitted = time.Now()
 	j.Capture(list(p.projectDir(j.Owner)).Files)
-	reply := p.runInProject(j.Owner, retryArgs(j, p.reference(named))...)
+	reply := p.runInProject(j.Owner, retryArgs(j, referenceTo(named, p.mesh))...)
 	if reply.Status == 0 && strings.Contains(reply.Stderr, "latest retry") != (first != named) {
 		p.failJob(model.WrongResult, j, "it must continue %s, and has printed: %s", first.Name(), reply.Stderr)
 	}
 	return p.accept(j, reply)
 }
 
-// reference returns how its owner refers to a job. That is its name if it was submitted again under that name, and is
+// referenceTo returns how its owner refers to a job. That is its name if it was submitted again under that name, and is
 // certainly the newest of them.
-func (p *player) reference(j *model.Job) string {
+func referenceTo(j *model.Job, mesh *model.Mesh) string {
 	if !j.Op.Has(story.Again) {
 		return j.ID
 	}
-	namesakes := slices.DeleteFunc(slices.Clone(p.mesh.Jobs), func(other *model.Job) bool { return meshName(other) != meshName(j) })
-	if namesakes[len(namesakes)-1] != j || !p.mesh.IsCalm(namesakes[0].Submitted, time.Now()) {
+	namesakes := slices.DeleteFunc(slices.Clone(mesh.Jobs), func(other *model.Job) bool { return meshName(other) != meshName(j) })
+	if namesakes[len(namesakes)-1] != j || !mesh.IsCalm(namesakes[0].Submitted, time.Now()) {
 		return j.ID
 	}
 	return meshName(j)

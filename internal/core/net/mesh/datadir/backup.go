@@ -22,6 +22,9 @@ import (
 // BackupFile is at the top of a backup until a node starts from it.
 const BackupFile = "backup.json"
 
+// databaseDir is where a backup has the database of its store.
+const databaseDir = "store/meta"
+
 // RestoreHint says what to do with a backup.
 const RestoreHint = "to use the backup, stop the original node, copy the backup to the place of that node's directory, and start the node there; " +
 	"never run both, because they have the same identity"
@@ -51,6 +54,24 @@ func ReadBackup(dir string) (b Backup, err error) {
 	}
 	if err != nil {
 		return Backup{}, fmt.Errorf("reading the backup in %s: %w", dir, err)
+	}
+	return b, nil
+}
+
+// ReadCompleteBackup is like ReadBackup, but fails with api.ErrInput unless a node can start from the backup. Without
+// its database, for example, that node would start empty.
+func ReadCompleteBackup(dir string) (Backup, error) {
+	b, err := ReadBackup(dir)
+	if err != nil {
+		return b, err
+	}
+	if !b.Complete {
+		return b, fmt.Errorf("%w: %s is a backup that was interrupted; finish it with meshnode backup, or restore another", api.ErrInput, dir)
+	}
+	for _, part := range []string{Name, databaseDir} {
+		if entries, _ := os.ReadDir(filepath.Join(dir, part)); len(entries) == 0 {
+			return b, fmt.Errorf("%w: the backup in %s lacks %s; copy all of it again, or restore another", api.ErrInput, dir, part)
+		}
 	}
 	return b, nil
 }
@@ -86,12 +107,9 @@ func Restore(dir string) (wasBackup bool, err error) {
 	}
 	defer lock.Close()
 
-	b, err := ReadBackup(dir)
+	b, err := ReadCompleteBackup(dir)
 	if err != nil {
 		return true, err
-	}
-	if !b.Complete {
-		return true, fmt.Errorf("%w: %s is a backup that was interrupted; finish it with meshnode backup, or restore another", api.ErrInput, dir)
 	}
 	if err := b.restoreAttributes(dir); err != nil {
 		return true, fmt.Errorf("restoring the backup in %s: %w", dir, err)
