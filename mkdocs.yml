@@ -61,6 +61,7 @@ nav:
       - Getting started:
           - manual/install.md
           - manual/quickstart.md
+          - manual/how-it-works.md
           - manual/concepts.md
           - manual/migrating.md
       - Running work:
