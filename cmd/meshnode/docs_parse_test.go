@@ -16,6 +16,7 @@ import (
 //	<!-- test: file NAME -->       save the block in the working directory
 //	<!-- test: needs PROGRAM -->   run the block only if the program is installed
 //	<!-- test: status N -->        the block must fail with that exit status
+//	<!-- test: on NODE -->         run the block as on the machine of that node
 //
 // In a recipe, <!-- test: do NAME --> stands alone, and calls the action of that name.
 //
@@ -30,6 +31,7 @@ type docBlock struct {
 	file   string
 	needs  string
 	status int
+	node   string
 	action string
 	output string
 }
@@ -39,7 +41,7 @@ func (b docBlock) runs() bool {
 }
 
 var (
-	docDirective = regexp.MustCompile(`^<!-- test: (?:skip: (\S.*)|file (\S+)|needs (\S+)|status ([1-9]\d?)) -->$`)
+	docDirective = regexp.MustCompile(`^<!-- test: (?:skip: (\S.*)|file (\S+)|needs (\S+)|status ([1-9]\d?)|on (\S+)) -->$`)
 	docAction    = regexp.MustCompile(`^<!-- test: do (\S+) -->$`)
 )
 
@@ -54,7 +56,7 @@ func parseDocBlocks(page string) ([]docBlock, error) {
 		}
 		var b docBlock
 		if m := docDirective.FindStringSubmatch(lines[i]); m != nil {
-			b.skip, b.file, b.needs = m[1], m[2], m[3]
+			b.skip, b.file, b.needs, b.node = m[1], m[2], m[3], m[5]
 			b.status, _ = strconv.Atoi(m[4]) // 0 for the other markers
 			if i++; i == len(lines) || !strings.HasPrefix(lines[i], "```") {
 				return nil, fmt.Errorf("line %d: a test comment must be followed by a code block", i)
@@ -136,6 +138,7 @@ func TestParseDocBlocks(t *testing.T) {
 		"```sh\ntrue\n```\n\n```text\nx\n```":                       true,
 		"<!-- test: skip: needs systemd -->\n```ini\nx\n```":        true,
 		"<!-- test: status 1 -->\n```sh\nfalse\n```":                true,
+		"<!-- test: on two -->\n```sh\ntrue\n```":                   true,
 		"<!-- test: do sleep -->\n\nText.":                          true,
 		"<!-- test: do -->":                                         false,
 		"```ini\nx\n```":                                            false,

@@ -19,6 +19,9 @@ import (
 // defaultDir is the node directory, relative to HOME, of commands without --dir.
 const defaultDir = ".meshnode"
 
+// killFirstNode is how a page kills the node in defaultDir. The test fills in the process ID.
+const killFirstNode = "kill -9 PID"
+
 // firstSteps are the pages whose readers have never started a node, so they get no mesh.
 var firstSteps = []string{"README.md", quickstart}
 
@@ -236,6 +239,10 @@ func (s *docSession) startFromBlock(b docBlock) {
 	} else if at := slices.Index(args, "--name"); at >= 0 && args[at+1] != "one" {
 		dir = args[at+1]
 	}
+	if args[0] == "testnet" {
+		s.startTestnet(b, dir)
+		return
+	}
 	if args[0] != "start" {
 		t.Fatalf("line %d: meshnode %s cannot run in this test; mark the block", b.line, args[0])
 	}
@@ -249,6 +256,14 @@ func (s *docSession) startFromBlock(b docBlock) {
 	}
 	// The test keeps the node as its own child, so that it can always kill it.
 	s.start(dir, slices.DeleteFunc(args[1:], func(arg string) bool { return arg == "--detach" })...)
+}
+
+// startTestnet runs a "meshnode testnet" block in the background, and waits until its first node
+// answers in ~/dir. The testnet ends with the terminal.
+func (s *docSession) startTestnet(b docBlock, dir string) {
+	s.term.run(s.t, fmt.Sprintf(`TMPDIR=%q %s &
+until meshnode --dir ~/%s status >/dev/null 2>&1; do kill -0 $!; sleep 0.5; done`,
+		s.t.TempDir(), strings.TrimSpace(b.text), dir), 0)
 }
 
 // start starts or restarts the node in ~/dir on loopback, and waits until all running nodes see
@@ -290,6 +305,12 @@ func (s *docSession) arrange(b docBlock) bool {
 
 func (s *docSession) run(t *testing.T, b docBlock) string {
 	script := b.text
+	if strings.Contains(script, killFirstNode) {
+		script = strings.ReplaceAll(script, killFirstNode, fmt.Sprint("kill -9 ", s.nodes[defaultDir].cmd.Process.Pid))
+	}
+	if b.node != "" {
+		script = fmt.Sprintf("(export MESHNODE_DIR=%q\n%s)", filepath.Join(s.dir, b.node), script)
+	}
 	if b.lang == "python" {
 		script = fmt.Sprintf("%q example.py", pythonFor(t, b.text))
 		s.term.save(t, "example.py", b.text)

@@ -36,7 +36,7 @@ var areas = []area{
 	{commands: "env.go", dir: "internal", files: "frontend/envplan frontend/launcher cli/jobs/pythonenv cli/node/envtree " +
 		"feature/environments/envsetup feature/environments/envspec feature/environments/relocate",
 		e2e: "e2e_env*", python: "test_python_env.py"},
-	{commands: "help.go service.go suggest.go testnet.go version.go", dir: cli, files: "demo node/service testmesh ui/help"},
+	{commands: "help.go service.go suggest.go testnet.go version.go", dir: cli, files: "demo node/service testmesh ui/help", e2e: "e2e_demo*"},
 	{commands: "image.go", dir: cli, files: "jobs/pull oci", e2e: "e2e_image*"},
 	{commands: "invite*.go member*.go peer.go usage.go", dir: cli, files: "node/provision", e2e: "e2e_addresses* e2e_people* e2e_ssh* join_* removed_*"},
 	{commands: "job*.go", dir: cli, files: "ui/brief ui/explain", e2e: "e2e_explain* e2e_schedule* e2e_submit*"},
@@ -87,6 +87,7 @@ var areas = []area{
 	{files: "docs/reference/configuration.md", e2e: "settings_*"},
 	{files: "docs/reference/http-api.md", packages: "internal/server/localapi/route internal/server/nodeapi"},
 	{files: "docs/reference/jobfile.md docs/reference/tables.md", packages: "internal/frontend/jobfile"},
+	{files: "examples/double", e2e: "e2e_demo*"},
 	{files: "examples/thumbnails", e2e: "e2e_each_test.go"},
 	{files: "examples/wordcount/*.py examples/wordcount/*.wasm", e2e: "e2e_run*", packages: program + " internal/feature/wasm/wasi"},
 }
