@@ -51,6 +51,10 @@ const (
 //
 // Every member has at least levelLabeled. A node must still announce those features, because the releases ae114bf3
 // and f4779dd9 look for them.
+//
+// The code asks for such a feature only if a supported node can lack its sign. For example, a lite node does
+// not list AccessProtocol, and a node that relays nothing does not list RouteProtocol. A node's protocols are
+// also unknown until it has connected.
 var features = [...]struct {
 	level    Level
 	label    string

@@ -193,7 +193,7 @@ func (p *Plan) succeeded(k protocol.Key) bool {
 }
 
 // failsProvisionally reports whether a live run voids the job's Failed fact. The caller of a job of items awaits
-// its first error instead.
+// its first error instead, so such a job fails at once, and without a verdict.
 func (p *Plan) failsProvisionally() bool { return p.Ledger.merges && p.traits.Merges }
 
 // reducesRuns reports whether the job's programs may have side effects, so that its coordinator compares their runs.

@@ -81,7 +81,8 @@ func (s *Steward) voidFailures(now time.Time) []Effect {
 	return s.stateObjection(o)
 }
 
-// mayReopen reports whether the job merges, and neither a user nor its deadline has ended it.
+// mayReopen reports whether the job merges, and neither a user nor its deadline has ended it. Reopening a
+// job does not stop other jobs that have started because of its void outcome.
 func (s *Steward) mayReopen(now time.Time) bool {
 	ledger := s.plan.Ledger
 	if !ledger.merges || ledger.Epoch() >= maxEpochs {

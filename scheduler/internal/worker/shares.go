@@ -21,7 +21,8 @@ import (
 const usageHalfLife = 4 * time.Hour
 
 // owner identifies one of the parties that share a node. A submitter's scripts are apart from its other
-// work, which would otherwise wait for all of them.
+// work, which would otherwise wait for all of them. Each worker decides by itself which person a submitter
+// belongs to.
 type owner struct {
 	submitter peer.ID
 	scripts   bool

@@ -111,6 +111,11 @@ type DrainConfig struct {
 }
 
 // Drainer takes a node out of service and copies its data to other nodes.
+//
+// Pins, job inputs and results get their requested copies, and logs and the intermediate results of open jobs
+// get two. The intermediate results of ended jobs are left behind. If the other nodes have no room, even
+// without their caches, the node returns to service. The shorter drain of a node that stops copies only the
+// data that no other node has, and hashes no existing copies.
 type Drainer struct {
 	DrainConfig
 	cluster *cluster.Cluster

@@ -22,6 +22,9 @@ const (
 
 // inventoryCall asks a node which items it holds. Unlike protocol.HeldCall, it covers the results
 // and ledgers of many jobs at once.
+//
+// The response has one flag for each item, and the caller ignores the copies of a draining node. Neither RPC
+// counts an input that is read in place. A piece of spread content counts only together with its lease.
 var inventoryCall = protocol.Call[inventoryRequest, inventoryResponse]{Number: 41, Name: "inventory"}
 
 // itemRef identifies a scheduler.Item on the wire.

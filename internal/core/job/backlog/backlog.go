@@ -88,6 +88,10 @@ type Effects struct {
 //   - A parked job is in a queue only if this node leads it, as of the last time that it was ranked.
 //   - Once Next has returned, no job in a queue precedes one in its window, unless the node is out of room.
 //   - Every parked job that this node leads is queued, seated, or asleep with a timer or a dependency.
+//
+// A job that waits for a time, a dependency or its next attempt, or that all nodes decline, is parked outside
+// its queue until that changes. After a failure, it counts as waiting from its next attempt. A job in a window
+// returns its tickets and is parked again if a new or inherited job precedes it.
 type Backlog struct {
 	entries map[protocol.CID]*entry
 	parked  []*entry

@@ -15,6 +15,10 @@ import (
 )
 
 // Remove deletes an ended job. It tells all live members, because any of them may hold its data.
+//
+// Nothing of a removed job is retained or repaired, its leases end, and nodes refuse to hold its data. Its
+// status carries the signed fact, and a client reports the job as unknown if any response has it. A node that
+// is cut off refuses to remove a job whose end may become void.
 func (c *Client) Remove(ctx context.Context, job protocol.CID) (api.RemovedJob, error) {
 	s, err := c.State(ctx, job)
 	switch {

@@ -31,6 +31,9 @@ type borrowed struct {
 }
 
 // loans tracks the borrowed workers. The loop owns it.
+//
+// A request asks for a slot for each waiting task, and names the nodes that are borrowed already. If no local
+// node can run the tasks, it also asks for full workers, and the tasks wait in their queues.
 type loans struct {
 	loop    *loop
 	workers map[peer.ID]*borrowed

@@ -41,6 +41,11 @@ const (
 // A job is parked only while no node works on it, all of its records are on disk, and all of its coordinators have
 // protocol.FeatureBacklog. Loading it again is then like a restart of its coordinator, but without the takeover if
 // isSettled.
+//
+// A message about a parked job loads it, but a status or a list only reads the disk. Its leader also loads it
+// at its deadline, when a dependency ends, and when a new worker needs the key of its variables. If a node
+// without protocol.FeatureBacklog joins, a job that is already parked reaches it only when the job is next
+// loaded.
 type parking struct {
 	*deps
 	*backlog.Backlog

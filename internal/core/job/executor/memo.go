@@ -53,7 +53,8 @@ func memoKey(recipes []protocol.Digest, out task.Output) *protocol.EntryName {
 	return new(protocol.MemoName(recipes[0]))
 }
 
-// lookUpMemo returns a memoized result if some node still holds it.
+// lookUpMemo returns a memoized result if some node still holds it. The worker then signs a receipt for
+// that result, and sends the receipt to the holder (rule R2).
 func (x *Executor) lookUpMemo(ctx context.Context, key protocol.EntryName) (memoized, bool) {
 	ctx, cancel := context.WithTimeout(ctx, memoReadWait)
 	defer cancel()

@@ -113,6 +113,11 @@ func (s *Service) hasOwnWorker(j Job) bool {
 }
 
 // deliveries returns the requests that are due for a job.
+//
+// Each live node that meets the requirements and is no recipient is asked once for each boot. That includes
+// borrowed workers, and all regions while the job's own has no worker with the key. A node that lacks the key
+// is asked again only while a holder is live. Tasks are offered to every node that has confirmed the key, but
+// only recipients steal them.
 func (s *Service) deliveries(now time.Time, j Job) (due []delivery) {
 	var holders []peer.ID
 	for i := range j.Nodes {

@@ -18,6 +18,9 @@ var ErrUnconfirmed = errors.New("the coordinators of the calling job have not co
 
 // Delegation lets a worker connect to ports on behalf of the submitter of a job that it runs. The worker's own
 // rights do not apply to such a connection.
+//
+// Both nodes keep checking for the job's end, its expiry and a removal. The job's state is not signed, and
+// coordinators that are merely silent end no connection.
 type Delegation struct {
 	Worker   peer.ID
 	Job      protocol.CID

@@ -42,6 +42,14 @@ type EarlyConfig struct {
 
 // EarlyJobs keeps the inputs of this node's early jobs. It keeps those of a job until the job is
 // committed, ends and needs them no more, or fails because they are gone.
+//
+// The special cases are:
+//   - A job fails if one of its input files is overwritten before the commit.
+//   - After a restart, the node commits the job, or fails it if the inputs were never stored. Files that were
+//     read in place are not reopened.
+//   - The commit is reported only when its RPC has returned, because a coordinator may have given this node
+//     the fact before the others.
+//   - A script is committed without the delay, and even after a success, but not while this node is cut off.
 type EarlyJobs struct {
 	cfg EarlyConfig
 

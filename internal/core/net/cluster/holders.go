@@ -126,6 +126,9 @@ func (c *Cluster) CutOff() bool {
 // BeginRanking waits until the region has both portable and stationary storing members, and none that is
 // unaware. It then records that portable nodes rank last as holders. It also returns once another member has
 // recorded that, or ctx is done.
+//
+// Offline members count too. For example, one that this node has never met is not known to read marks, and so
+// holds the ranking back. A member that has drained and left does not count.
 func (c *Cluster) BeginRanking(ctx context.Context) {
 	if !c.awaitRoll(ctx) {
 		return
