@@ -54,6 +54,8 @@ type Timeouts struct {
 
 // UnstartedTTL is the lifetime of the claim on a script that has not started; see Claim.Unstarted. No work is lost
 // with such a claim, but it still outlasts a stall, because other scripts may have been stopped for it.
+// A node that is cut off starts the script anyway, so after a longer outage two runs overlap until the
+// sides meet.
 const UnstartedTTL = 15 * time.Second
 
 // Retention says which results of its tasks a job keeps.

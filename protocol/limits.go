@@ -150,6 +150,7 @@ const (
 	DigestEvery = 5 * time.Second
 	// DoneFlush is how long a worker with queued tasks delays a receipt, so that later receipts can
 	// share its signature and messages. A worker queues more tasks than it finishes in this time.
+	// A crash loses the delayed receipts, and their tasks run again.
 	DoneFlush = 20 * time.Millisecond
 	// AckEvery is how long a coordinator batches acknowledgments.
 	AckEvery = 100 * time.Millisecond

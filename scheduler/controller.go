@@ -12,6 +12,10 @@ import (
 // its job's kind. It calls outcome, review and run in that order, and only while it is in charge. It calls run
 // only if the job may start tasks.
 //
+// A controller calls its placer instead of returning lists of tasks to start and to stop. A job may have
+// 131,072 ready tasks at each tick, and a service can choose the replicas to stop only after it has
+// learned that no node has room.
+//
 // Invariants:
 //   - A controller never chooses a node. It leaves that to its placer, or for a backup run to the speculator.
 //   - It changes the ledger only through effects, and a new coordinator does without whatever else it holds.

@@ -18,6 +18,10 @@ import (
 // The fact names receipts rather than a result, because the next run may produce the same result. A
 // lost result keeps counting until it has a replacement, so nothing is repeated if its holder returns
 // before then, or if no unfinished task reads it.
+//
+// Each task has its own fact, so that no limit per job can cause endless reruns. Letting the newest
+// receipt win would need a signed generation, which older nodes cannot decode. A partition can demote a
+// result that still exists, which only repeats its readers.
 
 // Checked handles the outcome of a Check for one task: whether any node holds the given result. It
 // does nothing if that result no longer counts.

@@ -9,6 +9,11 @@ import (
 
 // A job ends with the cancellation of its parent; see protocol.Origin. Only a user may sign a Cancelled fact, so the
 // coordinator records a failure with protocol.CauseParent, which counts as a cancellation.
+//
+// The child's coordinator asks about the parent, because the parent's run cannot tell a deploy from a
+// cancellation, and may be lost. A list of children in the parent's ledger would be incomplete if a run
+// were lost between its two writes. A child may thus start before its coordinator has heard of the
+// cancellation.
 
 // ParentCanceled tells the coordinator that the job's parent was canceled. A later Tick ends the job.
 func (s *Steward) ParentCanceled() {

@@ -10,6 +10,7 @@ import (
 // A short delay between two attempts is a coordinator's soft state. One that a job or its function has chosen may last
 // for days, so the worker records its end in the ledger; see protocol.Failure.NotBefore. Every coordinator then treats
 // that as a start time, and the job costs nothing until shortly before.
+// A new job for each attempt would instead change the call's ID, and have to pass its key on every time.
 
 // NotBefore returns the time by the mesh's clock before which task k must not run again, or the zero time.
 func (p *Plan) NotBefore(k protocol.Key) (latest time.Time) {

@@ -14,6 +14,10 @@ import (
 // old replica first. A broken update may fail in the same way, and must not do that. A trial tells the two apart: the
 // predecessor, which is known to work, starts a second replica on that node. If that fails too, the port is fixed,
 // and the update treats it as room that it lacks; see rollout.
+//
+// No node reads the server's error, because servers word it in many ways. The trial shows only that the
+// port is fixed, so an update that starts and then fails can still stop the last replica. So can two
+// versions that both fail to start for another reason.
 
 // portUse is what the replicas of a service have shown on nodes whose ports they share. It only increases.
 type portUse int

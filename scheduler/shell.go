@@ -14,6 +14,7 @@ import (
 //
 // The binding is soft state, so a new coordinator may award the task again. The shell still starts at most
 // once: a run starts it only when the submitting client asks, and that client asks only one run.
+// A run that is never asked holds its reservation until it times out.
 
 // shellTimeout is how long a shell's node may be silent before the job fails. Its user's laptop may be the
 // coordinator, and must not give the shell up while the worker still keeps it.

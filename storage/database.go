@@ -92,6 +92,7 @@ func (pebbleLogger) Fatalf(format string, args ...any) {
 // lazyFS lets the write-ahead log survive a process crash without an fsync for each write. Pebble
 // either buffers a record in memory (NoSync) or waits for fsync (Sync). Every write therefore uses
 // Sync, and the log's fsync is a no-op until the sync method is called.
+// The wrapper go-ds-pebble offers only NoSync and Sync, so the store uses Pebble directly.
 type lazyFS struct {
 	vfs.FS
 	ballast  *ballast // for writes that must not fail for lack of space

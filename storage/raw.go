@@ -20,6 +20,10 @@ import (
 
 // smallBlock is the size of the largest block that is stored in the database instead of a file. A
 // file for each result of many small tasks would cost ten times as much.
+//
+// A higher limit would save inodes, but costs processor time: compactions rewrite these blocks, and reads
+// decompress them. Pack files would need an index and a compactor, and would free a deleted block's space
+// only after a rewrite, for which a full disk has no room.
 const smallBlock = protocol.MaxInline
 
 // manyFiles is the number of new files below a chunk's size from which one flush of the file system is cheaper

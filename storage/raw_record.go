@@ -12,6 +12,9 @@ import (
 // The database has a record of each block file, with its size. The record tells a file that something else
 // has deleted from a block that was never here. It is written after its file and deleted before it, both
 // under the block's lock. Records need not survive a crash, because the recount that follows rebuilds them.
+//
+// Without records, the store would have to walk the kept DAGs after each miss, or list all files at every
+// start. Both costs grow with the data.
 
 func recordKey(c protocol.CID) []byte { return spaceKey(fileSpace, string(c)) }
 

@@ -18,6 +18,7 @@ import (
 )
 
 // run is the state of one running task.
+// Elements are pushed through the operations, which is faster than pulling them.
 type run struct {
 	ctx   context.Context // stored here because emit functions take no context
 	inv   *node.Invocation

@@ -1,6 +1,9 @@
 // Package oci reads container images from registries, archives, OCI layouts and Docker's daemon. It is the
 // only package that knows their formats, and only the command links it: a node needs no credentials.
 //
+// It avoids the packages remote and tarball of go-containerregistry, which neither resume a download nor
+// leave a layer as it is.
+//
 // [Open] resolves a [Reference] to a digest. Everything that is read afterward is verified against that
 // digest, so a tag that moves cannot mix two images. [Blob.Open] is safe for concurrent use; the methods of
 // an [Image] are not.

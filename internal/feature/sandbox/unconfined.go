@@ -23,6 +23,7 @@ import (
 // A command without a sandbox gets its places from a stage: this program, started in a mount namespace of its
 // own. The stage makes the mounts, reports them, and replaces itself with the command. Commands without places
 // therefore never meet a namespace, and their helper needs none.
+// Places are bind mounts because symbolic links would leave getcwd wrong.
 
 // stageName is the name under which StartPlaced starts this program.
 const stageName = "meshnode-places"

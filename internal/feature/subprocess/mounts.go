@@ -38,6 +38,8 @@ func (t *Task) Mount(index int, device *os.File) {
 
 // SettleMounts waits until the parent has saved all that was written to the task's mounts. If the
 // parent cannot, it stops the task.
+// An error would not be enough: programs often ignore the error of close, and a pool's worker has no exit
+// status for each call.
 func (t *Task) SettleMounts() {
 	t.server.emit(frameSettle, nil)
 	<-t.returned

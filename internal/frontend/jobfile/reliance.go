@@ -8,6 +8,9 @@ import (
 
 // reliance is what the job's result may depend on in a stream of lines. The compiler is free to change
 // the rest. Each level includes those before it.
+//
+// For example, one partition is sorted by key, and a later verb may rely on that. A built-in verb gets
+// several partitions by default only where the job's result cannot change.
 type reliance int
 
 const (

@@ -5,6 +5,8 @@
 // the memory, and only while the reader waits for a reply, so the reader gets exactly the verified bytes.
 // A descriptor of the block's file would save no copy, because the node must read the block to verify it,
 // and the file could change afterwards.
+// A task could also reopen that file for writing, unless it came from a read-only mount, which not every
+// node can make.
 //
 // Concurrency: a Window belongs to one goroutine.
 package window

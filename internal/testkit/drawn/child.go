@@ -22,6 +22,9 @@ import (
 // Each story is played by a child process, which runs the same test. The working directory and the variables of a
 // user belong to a process. And if a story makes the product panic or hang, that is a failure like any other, which can
 // be shrunk.
+//
+// Code that waits for the network while another goroutine waits for its mutex or sync.Once stops virtual
+// time. Such a story ends as a crash.
 
 // childVariable names the directory through which a child gets its story, and returns its report and its log.
 const childVariable = "MESHNODE_TEST_DRAWN"

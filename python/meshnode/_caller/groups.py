@@ -4,6 +4,8 @@ A group's call is sent with its first task, and carries only a number. Tasks joi
 is full or a worker claims it, so no task waits for a group to fill. Each task keeps its own pickle
 and reply. Tasks that the worker gives back (see group_runner), or that it had not answered when it
 died, are sent again as single calls.
+
+Pipelining calls into the worker instead would leave the cost of a call in the program and both nodes.
 """
 
 from __future__ import annotations

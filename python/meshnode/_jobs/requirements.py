@@ -89,7 +89,10 @@ def dependencies(script: str) -> list[str]:
 
 
 def _allows(clause: str, version: tuple[int, ...]) -> bool:
-    """Reports whether a version matches one clause of a version specifier."""
+    """Reports whether a version matches one clause of a version specifier.
+
+    It accepts only release numbers. It cannot use packaging, which an environment from uv lacks.
+    """
     match = _CLAUSE.fullmatch(clause)
     if match is None:
         raise MeshError(f"the script's requires-python has the unsupported clause {clause.strip()!r}")

@@ -1,4 +1,9 @@
-"""Decides whether a worker can run a wheel, from the wheel's compatibility tags (PEP 425)."""
+"""Decides whether a worker can run a wheel, from the wheel's compatibility tags (PEP 425).
+
+It does not use packaging, which a node may lack, and a bundled copy would hide the version that the
+program's libraries need. The caller cannot decide instead: a durable job has none, and packaging
+lists the Linux tags of its own machine only.
+"""
 
 from __future__ import annotations
 

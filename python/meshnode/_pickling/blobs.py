@@ -3,6 +3,9 @@
 A blob is an anonymous memory file, which the kernel frees with its last user, however that one
 exits. Another process opens it through /proc. Where that is impossible, or descriptors are scarce,
 a blob is ordinary memory, and other processes must receive it in pieces.
+
+Named files in /dev/shm would survive a crash, and are limited to 64 MiB in many containers. The
+node's block store would hash each byte and write it to disk.
 """
 
 from __future__ import annotations

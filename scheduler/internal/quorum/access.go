@@ -435,6 +435,8 @@ func (a *Access) decide(now time.Time) []effect.Effect {
 // isMine reports whether this access wrote the current entry or one of its predecessors. Entries
 // form a chain, and a node runs one access to a name at a time, so this node's last write in the
 // chain gives the answer. The result known is false if too many other nodes have written since.
+// It compares with the stamps of this access alone, because a read repair can advance this node's other
+// stamps. It compares with all of them, because another node's repair may revive any earlier attempt.
 func (a *Access) isMine(current *protocol.Entry) (wrote, known bool) {
 	if current == nil || len(a.mine) == 0 {
 		return false, true

@@ -139,6 +139,9 @@ func (w *Worker) rests() bool { return w.paused || w.held }
 // Pause makes the worker refuse new tasks and calls, return its queued tasks, and stop and return its
 // running ones. At-most-once tasks keep running, because no node may start them again. For
 // replicas, see evictReplicas.
+//
+// A task without checkpoints loses its progress. SIGSTOP would keep that, but it would also keep memory
+// and GPUs occupied, run into timeouts, and stall the job for the whole pause.
 func (w *Worker) Pause() []effect.Effect {
 	w.paused = true
 	return w.vacate(func(x *workItem) bool { return !x.needs.Pinned && !x.isReplica() })

@@ -13,6 +13,7 @@ import (
 // To all other work, the room of a preemptible script counts as free. The worker bids it, and says in the bid
 // what it would stop. It stops scripts only for work that it has accepted, which then waits in its queue. That
 // task is claimed like any other, so no second node makes room for it, even if its coordinator dies.
+// The task stays in this queue even if another node becomes free while the scripts exit.
 
 // preemptAfter is how long work must have lacked room before scripts are stopped for it. A burst of short tasks
 // or calls has ended or moved by then, and the ranks of a refused attempt have been released.

@@ -11,6 +11,11 @@ import (
 // Short tasks run in spans: one Start lists several tasks, which run back to back in one slot
 // without returning to the worker. If a span overruns, its unstarted tasks are recalled to the
 // queue, where a free slot or a thief can take them (rule R10).
+//
+// Ledgers, plans and claims still count single tasks, because spans can overlap (rule R11). An award names
+// no input ranges, or a bad one could change what a worker signs (rule R9). Small results are stored like
+// all others, or reading, copying and collection would need a second path (rule R12). Tasks are not
+// started ahead of a free slot, because they could not be stolen from behind a hung task.
 const (
 	// ShortTask is the longest task that runs in a span: two of them fill one. It covers the
 	// shortest native commands.

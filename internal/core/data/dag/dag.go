@@ -2,6 +2,7 @@
 // It defines the block interfaces on which storage and the other packages under ipld are built.
 //
 // Blocks may come from a hostile peer, so decoders allocate only in proportion to their input.
+// This package and package unixfs therefore have their own decoders, with named bounds, instead of boxo's.
 // The package has no shared state and starts no goroutines.
 package dag
 

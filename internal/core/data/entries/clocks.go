@@ -18,7 +18,7 @@ import (
 // No replica can tell whether its own clock or a writer's is wrong, so it accepts a stamp from the
 // future. That is safe, because a write that has seen a stamp takes a higher one. Such a stamp still
 // wins over concurrent writes to a key, and earlier releases refuse it, so its writer corrects it
-// where it can.
+// where it can. Refusing such a stamp would hide acknowledged writes from a node whose clock is slow.
 
 const (
 	// maxStampAhead exceeds the error of any clock. It only keeps a member from using up the stamps.

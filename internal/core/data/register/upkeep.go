@@ -125,7 +125,8 @@ func (s *Service) upkeep(ctx context.Context, token string, view consensus.View)
 }
 
 // view returns the standing of the records' replicas. A draining node counts as staying, because a
-// node also drains before an orderly stop. If it leaves permanently, it calls HandOver.
+// node also drains before an orderly stop, and stopping a mesh must not shrink every register to one
+// node. A node that leaves permanently calls HandOver.
 func (s *Service) view(records map[string]consensus.Record) consensus.View {
 	v := consensus.View{Standings: map[peer.ID]consensus.Standing{}, Storing: s.cluster.Storing()}
 	alive := s.cluster.Alive()

@@ -56,6 +56,9 @@ func detectFormat(head []byte) (f textFormat, mark int) {
 
 // IsBinary reports whether data that begins with head is clearly not text: it contains a NUL, is a
 // PDF, or has both control characters and invalid UTF-8. See storage.IsBinary for details.
+//
+// The submitter records in the split table that a file is text, and all workers must then read the same
+// records. This test therefore cannot change without a new field in that table.
 func IsBinary(head []byte) bool {
 	if bytes.IndexByte(head, 0) >= 0 || bytes.HasPrefix(head, []byte("%PDF-")) {
 		return true

@@ -136,6 +136,7 @@ func (t *Tracker) Find(ctx context.Context) error {
 
 // isCutOff reports whether an outage explains why no node knows a job. If the job's last coordinators are known, only
 // they count, so that a member that never returns does not keep every waiter waiting.
+// A job that expires while one of its coordinators stays away is awaited until that one is removed.
 func (c *Client) isCutOff(ctx context.Context, job protocol.CID, coordinators []peer.ID) bool {
 	if len(coordinators) > 0 {
 		return slices.ContainsFunc(coordinators, func(id peer.ID) bool { return c.mayReturn(id) && !c.reaches(ctx, id, job) })

@@ -2,6 +2,9 @@
 // the mesh. Each node keeps its own record, apart from the jobs, so the figures outlast those. A node that may
 // not return also sends its record to a few storing nodes, so that the figures outlast the node.
 //
+// Sums of receipts would miss pools and removed jobs. A replicated key would need constant writes, and a
+// role that rented machines lack.
+//
 // All methods are safe for concurrent use.
 package meter
 

@@ -68,6 +68,7 @@ func Candidates(ctx context.Context, c *cluster.Cluster, q api.CandidateQuery) (
 // Check fails with api.ErrNoCapableNode unless a member, in any region, can run each stage. That member may be busy,
 // and if the job waits for nodes also offline.
 // A verified job needs its quorum of such nodes in this region, and a job with ranks one for each rank.
+// Offline members do not count for other jobs, so that a caller can ask for "run it now, or fail".
 func Check(ctx context.Context, c *cluster.Cluster, m *protocol.Manifest, lends Lender) error {
 	for deadline := time.Now().Add(capableWait); ; {
 		nodes := c.Nodes()

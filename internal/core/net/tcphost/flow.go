@@ -17,6 +17,9 @@ import (
 // waiting a round trip after each burst. Its only remedy is one large window for all streams, which
 // escapes the memory limits and lets megabytes queue at a relay. So this file takes over the receiver's
 // half of flow control: it withholds yamux's credit and grants its own. The peer sees ordinary yamux.
+//
+// This depends on yamux's frames and on libp2p's stream type, so check it after an update of either. A
+// patched yamux would not do, because every program that embeds a node would need the patch too.
 
 // yamuxWindow is the window that yamux believes in. Yamux refills it when it is half empty, so it
 // always has room for maxWindow.

@@ -5,6 +5,8 @@
 // order without them. It starts the host's background services, and the host is safe for concurrent
 // use.
 //
+// After each update of go-libp2p, compare its Config.NewNode with [New], and its TLS transport with [TLS].
+//
 // [TCP] is the transport, which can fall back to a [Proxy]. [Coalesce], [ShortQueue] and [Yamux]
 // tune a connection for bulk data that shares it with messages.
 package tcphost

@@ -4,6 +4,9 @@
 // with exported fields and their json tags. A [Format] says which to try first, because released nodes expect JSON
 // from a map and CBOR from a pool. If neither keeps the value, encoding fails with an error that names its type.
 //
+// A third, exact encoding would not help: released workers could not read it, and a stored call must
+// outlive its program's types.
+//
 // Equal means deeply equal, including unexported fields, with these exceptions:
 //
 //   - A type that encodes itself and has a method Equal or Cmp, such as time.Time, decides for itself.

@@ -1,5 +1,8 @@
 // Package crash tells a restarted node whether its process had crashed, and what it was running then.
 //
+// Only the node itself can know that. To others, a crash looks like a closed laptop or a power cut, so
+// counting lost nodes against a task would fail healthy jobs.
+//
 // The evidence is two files in the node's directory: the Go runtime's report of a fatal error, and a table of the
 // work in the process. A clean stop leaves neither. After os.Exit, a kill or a power cut there is only the table, which
 // counts against the functions of the host program alone.

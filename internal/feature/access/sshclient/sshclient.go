@@ -1,6 +1,9 @@
 // Package sshclient is the client of the SSH server in package sshserver. It also holds what both ends
 // must agree on.
 //
+// Ports and sessions use SSH because it already has terminals, signals, exit statuses and clients. The
+// price is that every byte is encrypted twice.
+//
 // SSH runs over a stream that the mesh has already authenticated, so it authenticates neither end
 // again. All types are safe for concurrent use, except that a connection has one reader and one writer.
 package sshclient

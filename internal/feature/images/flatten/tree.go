@@ -4,6 +4,9 @@
 // It then writes that tree as directories, and hard links to the layers' objects. Each system call
 // names one entry of a directory that was just created, so the kernel follows no link from an image.
 //
+// An overlay with a lower directory for each layer would need whiteout devices or extended attributes. It
+// would also limit the number of layers, and would not follow a lower layer's links.
+//
 // Calls for different directories may run concurrently.
 package flatten
 
