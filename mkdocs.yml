@@ -167,8 +167,6 @@ nav:
       - contributing.md
       - design/architecture.md
       - design/where-to-change.md
-      - design/data.md
-      - design/jobs.md
+      - design/internals.md
       - design/protocol.md
-      - design/scale.md
       - design/decisions.md

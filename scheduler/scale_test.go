@@ -12,7 +12,7 @@ import (
 
 var scaleTasks = flag.Int("scale-tasks", 25_000, "the size of the largest job that TestScale runs")
 
-// TestScale prints the figures of docs/design/scale.md. Each run must also pass the checkers, and
+// TestScale prints the figures of docs/design/internals.md. Each run must also pass the checkers, and
 // keep the slots at least 85% busy.
 func TestScale(t *testing.T) {
 	needs.Time(t, "it simulates up to 2,000 nodes")
