@@ -8,10 +8,19 @@ import (
 	"github.com/meshnode/meshnode/internal/testkit/needs"
 )
 
-// TestDocExamples runs the code blocks of the README and the rest of the manual.
+// examplePages returns the pages whose code blocks run: the README, the manual, and the page of the
+// reference that has a worked example.
+func examplePages(t *testing.T) map[string]string {
+	const worked = "docs/reference/inputs-and-results.md"
+	pages := docPages(t, "manual")
+	pages[worked] = docPages(t, "reference")[worked]
+	return pages
+}
+
+// TestDocExamples runs the code blocks of all pages but the quickstart.
 func TestDocExamples(t *testing.T) {
 	t.Parallel()
-	pages := docPages(t, "manual")
+	pages := examplePages(t)
 	delete(pages, quickstart)
 	runDocExamples(t, pages, "--allow-exec")
 }
@@ -21,5 +30,5 @@ func TestDocExamples(t *testing.T) {
 func TestDocExamplesInSandbox(t *testing.T) {
 	needs.Time(t, "it repeats every example")
 	needsSandbox(t)
-	runDocExamples(t, docPages(t, "manual"), "--sandbox")
+	runDocExamples(t, examplePages(t), "--sandbox")
 }
