@@ -11,6 +11,43 @@ import (
 	"github.com/meshnode/meshnode/testnet"
 )
 
+// One node founds a mesh, and a second joins it with an invitation. Both have registered the function, so
+// either may run its calls. In a real mesh, each node is a program on its own machine.
+func Example() {
+	ctx := context.Background()
+	dir, err := os.MkdirTemp("", "meshnode-") // a real node keeps its directory, and so its identity
+	if err != nil {
+		fmt.Println(err)
+		return
+	}
+	defer os.RemoveAll(dir)
+	loopback := []string{"/ip4/127.0.0.1/tcp/0"} // omit Listen and NoNAT to admit other machines
+
+	double := node.MapFunc(func(_ context.Context, x int) (int, error) { return 2 * x, nil })
+	funcs := map[string]node.Func{"double@1": double}
+	first, err := node.Start(ctx, node.Config{Dir: dir + "/first", Funcs: funcs, Listen: loopback, NoNAT: true})
+	if err != nil {
+		fmt.Println(err)
+		return
+	}
+	defer first.Close()
+
+	token, err := first.Invite(node.InviteOptions{})
+	if err != nil {
+		fmt.Println(err)
+		return
+	}
+	second, err := node.Start(ctx, node.Config{Dir: dir + "/second", Join: token, Funcs: funcs, Listen: loopback, NoNAT: true})
+	if err != nil {
+		fmt.Println(err)
+		return
+	}
+	defer second.Close()
+
+	fmt.Println(node.Map[int, int](ctx, second, "double@1", []int{1, 2, 3}))
+	// Output: [2 4 6] <nil>
+}
+
 // A node without an invitation founds a mesh. Others join it with Config.Join.
 func ExampleStart() {
 	dir, err := os.MkdirTemp("", "meshnode-") // a real node keeps its directory, and so its identity

@@ -2,12 +2,29 @@ package testnet_test
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"testing"
 
 	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/testnet"
 )
+
+// Three nodes form a mesh in this process. The mesh has no leader, so it keeps working when its founder is killed.
+func Example() {
+	ctx := context.Background()
+	double := node.MapFunc(func(_ context.Context, x int) (int, error) { return 2 * x, nil })
+	net, err := testnet.Start(ctx, testnet.Config{Nodes: 3, Funcs: map[string]node.Func{"double": double}})
+	if err != nil {
+		fmt.Println(err)
+		return
+	}
+	defer net.Close()
+
+	net.Kill(0)
+	fmt.Println(node.Map[int, int](ctx, net.Node(1), "double", []int{1, 2, 3}))
+	// Output: [2 4 6] <nil>
+}
 
 // squares stands for the code under test: a function that uses a node.
 func squares(ctx context.Context, n *node.Node) ([]int, error) {
