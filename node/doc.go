@@ -1,7 +1,5 @@
-// Package node embeds one peer of a mesh in a Go program.
-//
-// The names that matter are [Start], [Config], [MapFunc], [Map], [Node.Invite], [Node.Submit], [Node.Wait],
-// [Node.Result], [Node.Tree] and [Node.KV]. Every machine runs this program, the first with an empty token:
+// Package node embeds one peer of a mesh in a Go program. Every machine runs this program, the first with an empty
+// token:
 //
 //	double := node.MapFunc(func(_ context.Context, x int) (int, error) { return 2 * x, nil })
 //	n, err := node.Start(ctx, node.Config{Dir: dir, Join: token, Funcs: map[string]node.Func{"double@1": double}})
@@ -11,6 +9,9 @@
 //	defer n.Close()
 //	fmt.Println(n.Invite(node.InviteOptions{})) // the token for the next machine
 //	fmt.Println(node.Map[int, int](ctx, n, "double@1", []int{1, 2, 3}))
+//
+// The names that matter are [Start], [Config], [MapFunc], [Map], [Node.Invite], [Node.Submit], [Node.Wait],
+// [Node.Result], [Node.Tree] and [Node.KV]. The package's example, in example_test.go, runs two such nodes.
 //
 // Start returns when the node is ready. [New] and [Node.Run] do the same in two steps, and then [Node.Ready] says when.
 // A program whose node should run WebAssembly or commands must call [ServeChild] at the start of main. If it needs

@@ -30,12 +30,14 @@ func MapFunc[In, Out any](f func(ctx context.Context, in In) (Out, error)) Func 
 //
 // Map fails with ErrNoCapableNode, and with ErrJobFailed if the function fails. In that case the error
 // is an *ItemError if the item is known.
+//
+// A Func that was written without MapFunc also works if it reads and writes JSON lines, but it runs in a job.
 func Map[In, Out any](ctx context.Context, n *Node, name string, items []In) ([]Out, error) {
 	return MapWith[In, Out](ctx, n, name, items, MapOptions{})
 }
 
 // MapWith is Map with options. If o.Partial is set and some items fail, it returns ItemErrors along
-// with the values.
+// with the values. With o.Partial, a failing item is called only once.
 func MapWith[In, Out any](ctx context.Context, n *Node, name string, items []In, o MapOptions) ([]Out, error) {
 	return mapfunc.Map[In, Out](ctx, n.core.Maps, name, items, mapfunc.Released(o))
 }

@@ -1,8 +1,5 @@
 // Package scheduler contains the decisions of a mesh as pure state machines. It is low-level: a node and the simulator
-// drive these machines. To run jobs, use package node.
-//
-// The names that matter are [Ledger], [Plan], [Steward], [Worker], [Effect], [Node], [Rank], [Placement], [Repair] and
-// [Access]. This makes the node self coordinate a job among some nodes:
+// drive these machines. To run jobs, use package node. This makes the node self coordinate a job among some nodes:
 //
 //	plan := scheduler.NewPlan(job, manifest)
 //	plan.AddFact(signed, committed) // and every other record of the job
@@ -13,6 +10,22 @@
 //			fmt.Printf("%T to %s\n", send.Message, send.To) // such as an offer of tasks
 //		}
 //	}
+//
+// The package's example, in example_test.go, connects three such nodes and their workers, and prints what they do. These
+// lines of its transcript show an auction, a steal and a failure:
+//
+//	0.000s cat -> bob: offers 6
+//	0.001s bob -> cat: bids for 2
+//	0.002s cat -> bob: awards 0/2, 0/3
+//	0.203s bob finishes 0/3, and sends its receipt
+//	0.203s bob -> cat: asks to steal
+//	0.204s cat -> bob: hands over 0/1
+//	0.350s cat is killed
+//	0.351s bob becomes the active coordinator
+//	0.653s bob -> ann: awards 0/0
+//
+// The names that matter are [Ledger], [Plan], [Steward], [Worker], [Effect], [Node], [Rank], [Placement], [Repair] and
+// [Access].
 //
 // No name is here only for compatibility, but some keep an older word: a Steward is a coordinator, and a keeper is the
 // replica of an entry.

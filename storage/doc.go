@@ -1,19 +1,21 @@
 // Package storage stores a node's data: content-addressed blocks and a small key-value database. On
 // top of blocks, it reads and writes files and directories (as UnixFS, with the same CIDs as IPFS
-// tools) and cuts inputs into the splits that tasks read.
-//
-// The names that matter are [Open], [Store], [Getter], [Putter], [Write], [Import], [NewFile], [CutInputs], [Store.Hold]
-// and [Store.Collect]:
+// tools) and cuts inputs into the splits that tasks read. This stores a file and reads it back:
 //
 //	store, err := storage.Open(dir)
 //	if err != nil {
 //		log.Fatal(err)
 //	}
 //	defer store.Close()
-//	fmt.Println(storage.Write(ctx, store, strings.NewReader("hello"))) // its CID and its size
+//	root, _, err := storage.Write(ctx, store, strings.NewReader("hello")) // root is the file's CID
+//	if err != nil {
+//		log.Fatal(err)
+//	}
+//	file, err := storage.NewFile(ctx, store, root) // an io.Reader
 //
-// [PlanSplits], [ReadSplit], [NewSplitReader], [Store.MarkComplete] and [Store.Spool] are here only for
-// compatibility.
+// The names that matter are [Open], [Store], [Getter], [Putter], [Write], [Import], [NewFile], [CutInputs], [Store.Hold]
+// and [Store.Collect]. [PlanSplits], [ReadSplit], [NewSplitReader], [Store.MarkComplete] and [Store.Spool] are here only
+// for compatibility.
 //
 // The package is low-level: a store is local to one node, and replicates nothing. To keep files in a mesh, use
 // package node. The functions that handle content need only the one-method interfaces [Getter] and [Putter],

@@ -1,24 +1,29 @@
 // Package testnet runs many nodes of one mesh in a single process. Use it to try out a mesh, to
-// test a program that embeds nodes, or to test the mesh itself.
+// test a program that embeds nodes, or to test the mesh itself. This mesh outlives its founder:
+//
+//	double := node.MapFunc(func(_ context.Context, x int) (int, error) { return 2 * x, nil })
+//	funcs := map[string]node.Func{"double": double}
+//	net, err := testnet.Start(ctx, testnet.Config{Nodes: 3, Funcs: funcs})
+//	if err != nil {
+//		log.Fatal(err)
+//	}
+//	defer net.Close()
+//	net.Kill(0)
+//	fmt.Println(node.Map[int, int](ctx, net.Node(1), "double", []int{1, 2, 3})) // [2 4 6] <nil>
 //
 // The names that matter are [Run], [Simulate], [Start], [Config], [Net.Node], [Net.Kill], [Net.Restart],
 // [Net.Partition], [RandomFaults] and [Net.Play]. No name is here only for compatibility.
 //
-//	func TestDouble(t *testing.T) {
-//		double := node.MapFunc(func(_ context.Context, x int) (int, error) { return 2 * x, nil })
-//		cfg := testnet.Config{Nodes: 5, Funcs: map[string]node.Func{"double": double}}
-//		testnet.Run(t, cfg, func(t *testing.T, net *testnet.Net) {
-//			net.Kill(3)
-//			got, err := node.Map[int, int](t.Context(), net.Node(0), "double", []int{1, 2})
-//			if err != nil || !slices.Equal(got, []int{2, 4}) {
-//				t.Errorf("got %v, %v", got, err)
-//			}
-//		})
-//	}
+// In a test, [Run] starts and closes the testnet, with real loopback sockets and real time.
+// [Simulate] takes the same arguments and runs the same nodes on an in-memory network, in the
+// virtual time of testing/synctest, where an idle hour passes in seconds:
 //
-// [Run] uses real loopback sockets and real time. [Simulate] takes the same arguments and runs the
-// same nodes on an in-memory network, in the virtual time of testing/synctest, where an idle hour
-// passes in seconds. Outside tests, use [Start].
+//	testnet.Simulate(t, testnet.Config{Nodes: 5, Funcs: funcs}, func(t *testing.T, net *testnet.Net) {
+//		net.Hang(3)
+//		if _, err := node.Map[int, int](t.Context(), net.Node(0), "double", []int{1, 2}); err != nil {
+//			t.Error(err)
+//		}
+//	})
 //
 // Inject faults directly with methods such as [Net.Kill], [Net.Hang] and [Net.Partition], or pass
 // [Net.Play] a plan that [RandomFaults] generates from a seed. [Net.Events] reports what happened,

@@ -62,6 +62,9 @@ func Funcs(definitions ...Definition) map[string]api.Func {
 // It uses other regions if its own is busy. It is much faster than Submit, because it stores nothing: the calls outlive
 // any other node, but end with ctx and with n.
 //
+// Items travel in chunks. The first chunks have one item, and later ones are sized by the time that items have taken. A
+// worker returns the rest of a chunk after 100 ms, so other work and a failure wait for about one item.
+//
 // Map takes the options Tries, Timeout, Require and Partial. Without the last, the first item that has used up its tries
 // ends the map with an *Error. Map also fails with api.ErrInput and api.ErrNoCapableNode.
 func (f *Func[In, Out]) Map(ctx context.Context, n Host, items []In, options ...Option) ([]Out, error) {

@@ -23,10 +23,24 @@
 //
 // A function may itself submit and map, through the node that [Node] returns. While it waits, others use its slot.
 //
-// Items and results travel as JSON, or as CBOR where JSON would change them. If neither keeps a value, as with an
-// unexported field or an int in an interface, that item fails with an error that names the type. Nil and empty slices
-// and maps count as equal, a time keeps its offset but not the name of its zone, and a field with the tag json:"-" is
-// left out.
+// All functions and methods are safe for concurrent use. docs/reference/calls.md states the guarantees and limits.
 //
-// All functions and methods are safe for concurrent use. docs/reference/calls.md has the details.
+// # Values
+//
+// An item or a result arrives unchanged, or only that item fails, with an error that names the type. This also holds for
+// node.Map, and for the calls, queues and pipes of package pool. A value must not change while it is being sent.
+//
+// The sender encodes exported fields, with their json tags, as JSON or as CBOR. It uses a form only if that decodes to an
+// equal value. Invalid UTF-8, NaN, maps with struct keys, and types with MarshalJSON, MarshalText or MarshalBinary
+// therefore all arrive. This package checks such methods too, whereas node.Map and pools trust them. The sender and the
+// receiver may be built with different releases of Go. These are the special cases:
+//
+//   - A nonzero unexported field, a channel, a function and a cycle fail.
+//   - A field with the tag json:"-" is left out.
+//   - An empty slice or map may arrive as nil.
+//   - A time.Time keeps its instant and offset, but not the name of its zone.
+//   - A protocol buffer arrives if proto.Equal says that it is unchanged. One of the opaque API fails.
+//   - An interface arrives if it holds a float64, a string or a bool, or a []any or map[string]any of these. With another
+//     type, such as an int or a struct, it fails. In that case node.Map and pools deliver a generic value instead, such as a
+//     float64 or a map, if that loses nothing.
 package call

@@ -46,15 +46,16 @@
 //
 // Functions must be deterministic. They must not depend on the time, unseeded random numbers, map
 // iteration order or other goroutines. They must not modify an element or a [Value], because other
-// functions read those too. A task may run twice, and closures share no state between tasks.
+// functions read those too. A task may run twice, and closures share no state between tasks. A
+// panic or an error fails the job, and reports the operation's name and line.
 //
 // # Types
 //
 // Elements can be numbers, bools and strings; slices, arrays, maps, structs and pointers of those;
 // or types that implement encoding.BinaryMarshaler and encoding.BinaryUnmarshaler. Keys can be
 // strings, []byte, bools and numbers, or arrays, pairs and structs of those. Other types are
-// rejected when the pipeline runs. As keys, the two floating-point zeros are equal, and so are all
-// NaNs.
+// rejected when the pipeline runs. So are structs with unexported fields, because those fields
+// would be lost. As keys, the two floating-point zeros are equal, and so are all NaNs.
 //
 // # Concurrency
 //

@@ -28,6 +28,24 @@ var self atomic.Pointer[executable]
 //
 // In a copy that a node has started, Init runs tasks and never returns, so the rest of main runs
 // only on the submitter. Package initialization runs everywhere. Init also calls [node.ServeChild].
+//
+// # Inside a shipped program
+//
+// Standard output and standard error go to the task's log, which "meshnode job logs" shows.
+// os.Getenv returns the job's Env and Secrets, but not the submitter's variables. GOMAXPROCS
+// defaults to the task's slots plus one.
+//
+// A process counts against JobSpec.Memory and the node's memory for tasks, and is confined by the
+// node's sandbox. JobSpec.Timeout and Output apply to each task, and IdleTimeout does not apply. A
+// crash or os.Exit fails the job. If the process is killed, its task runs again.
+//
+// # Nodes that cannot run the program
+//
+// A node with another operating system or architecture is left out, and the submitter logs one
+// warning with log/slog. A node on which the executable cannot start is left out too, for example
+// if it lacks a shared library or initialization panics. [Result.Wait] then logs one warning with
+// the reason. If no node can start the executable, the job fails. CGO_ENABLED=0 builds one that
+// needs no libraries.
 func Init() {
 	node.ServeChild()
 	shipped.ServeIfWorker(serveShipped)

@@ -24,5 +24,7 @@
 // Each item yields exactly one value, even if nodes die or hang, because other nodes retry their
 // items. A function may therefore be called more than once with the same item.
 //
+// A function that uses a pool itself must pass on its context, which frees its slot while it waits.
+//
 // Concurrency: all methods are safe for concurrent use.
 package pool
