@@ -181,7 +181,7 @@ func TestBackupOverwritesNothingElse(t *testing.T) {
 	if _, err := New(Config{Dir: unfinished}); !errors.Is(err, ErrInput) {
 		t.Errorf("a node starts from an unfinished backup with %v", err)
 	}
-	must(t, os.RemoveAll(filepath.Join(others, "store", storage.DatabaseDir)))
+	must(t, os.RemoveAll(filepath.Join(others, "store", "meta")))
 	for _, dir := range []string{unfinished, others} {
 		if _, err := CheckDir(t.Context(), dir, 0, nil); !errors.Is(err, ErrInput) {
 			t.Errorf("the check of the incomplete backup %s returned %v", dir, err)
