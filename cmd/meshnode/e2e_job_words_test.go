@@ -56,7 +56,12 @@ func TestOutputHasPlainWords(t *testing.T) {
 	}
 	read("job", "retry", "stuck")
 	read("submit", "--require", "label=absent", "--", "true")
-	read("peer", "ls", "--wide")
+	peers := a.onTerminal(dir, "peer", "ls", "--wide")
+	peers.exits(0)
+	peers.press("", "QUEUED")
+	if term := schedulerTerms.FindString(peers.text()); term != "" {
+		t.Errorf("peer ls says %q:\n%s", term, peers.text())
+	}
 	read("status")
 	mentions(t, read("top"), "failed", "scheduled", "waiting")
 	mentions(t, read("job", "status", "bad"), "2 of 2; its log", "model.pt stayed on the worker", "--leftovers")

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"path"
 	"slices"
 	"strconv"
@@ -57,7 +58,7 @@ it is missing. It appears with --wide, and whenever some link is not direct.`,
 			if x.json {
 				return render.JSON(x.out, render.PeersForJSON(peers))
 			}
-			if err := x.table(peerRows(peers, wide)); err != nil {
+			if err := x.table(peerRows(peers, wide, render.IsTerminal(os.Stdout))); err != nil {
 				return err
 			}
 			if who := reconnectHint(peers); who != "" {
@@ -95,7 +96,7 @@ func peerColumns(labelled, wide bool) []peerColumn {
 		{"NAME", render.PeerName},
 		{"PEER", func(p node.Peer) string { return render.ShortID(p.ID) }},
 		{"STATE", render.PeerState},
-		{"BUSY", render.IfOnline(func(p node.Peer) string { return fmt.Sprintf("%d/%d", p.Running, p.Slots) })},
+		{"LOAD", render.IfOnline(func(p node.Peer) string { return fmt.Sprintf("%d+%d/%d", p.Running, p.Queued, p.Slots) })},
 		{"LATENCY", render.IfOnline(render.Latency)},
 		{"STORES", render.IfOnline(stores)},
 		{"VERSION", func(p node.Peer) string { return render.OrDash(p.Version) }},
@@ -114,7 +115,8 @@ func peerColumns(labelled, wide bool) []peerColumn {
 	return columns
 }
 
-func peerRows(peers []node.Peer, wide bool) [][]string {
+// peerRows returns the table of peer ls. For people it splits the column LOAD, on which scripts may rely.
+func peerRows(peers []node.Peer, wide, forPeople bool) [][]string {
 	labelled := slices.ContainsFunc(peers, func(p node.Peer) bool { return len(p.Labels) > 0 })
 	columns := peerColumns(labelled, wide)
 	if wide && slices.ContainsFunc(peers, func(p node.Peer) bool { return len(p.Platform) > 0 }) {
@@ -135,8 +137,12 @@ func peerRows(peers []node.Peer, wide bool) [][]string {
 	if slices.ContainsFunc(peers, func(p node.Peer) bool { return p.Person != "" }) {
 		columns = slices.Insert(columns, 2, peerColumn{"PERSON", func(p node.Peer) string { return render.OrDash(p.Person) }})
 	}
-	// It comes last, because scripts rely on the positions of the others.
-	columns = append(columns, peerColumn{"QUEUED", render.IfOnline(func(p node.Peer) string { return strconv.Itoa(p.Queued) })})
+	if forPeople {
+		at := slices.IndexFunc(columns, func(c peerColumn) bool { return c.head == "LOAD" })
+		columns = slices.Replace(columns, at, at+1,
+			peerColumn{"BUSY", render.IfOnline(func(p node.Peer) string { return fmt.Sprintf("%d/%d", p.Running, p.Slots) })},
+			peerColumn{"QUEUED", render.IfOnline(func(p node.Peer) string { return strconv.Itoa(p.Queued) })})
+	}
 
 	rows := make([][]string, 1+len(peers))
 	for _, c := range columns {

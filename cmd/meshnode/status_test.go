@@ -76,13 +76,22 @@ func TestStatusShowsWhatOnlyLaptopsHold(t *testing.T) {
 	}
 }
 
+func TestPeerListSplitsTheLoadForPeople(t *testing.T) {
+	peers := []node.Peer{{Name: "server", State: node.Alive, Running: 3, Queued: 5, Slots: 4}}
+	for forPeople, want := range map[bool][]string{true: {"3/4", "5"}, false: {"3+5/4"}} {
+		if row := peerRows(peers, false, forPeople)[1]; !slices.Equal(row[3:3+len(want)], want) {
+			t.Errorf("for people: %t; got %q, want %q", forPeople, row, want)
+		}
+	}
+}
+
 func TestPeerListShowsPortableNodes(t *testing.T) {
 	peers := []node.Peer{{Name: "server"}, {Name: "laptop"}}
-	if head := peerRows(peers, false)[0]; slices.Contains(head, "PORTABLE") {
+	if head := peerRows(peers, false, false)[0]; slices.Contains(head, "PORTABLE") {
 		t.Errorf("no node is portable, but the columns are %v", head)
 	}
 	peers[1].Portable = true
-	rows := peerRows(peers, false)
+	rows := peerRows(peers, false, false)
 	if at := slices.Index(rows[0], "PORTABLE"); at < 0 || rows[1][at] != "no" || rows[2][at] != "yes" {
 		t.Errorf("got %v", rows)
 	}
