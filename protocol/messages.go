@@ -214,8 +214,9 @@ type Claim struct {
 	// Generations has a number for each running task. Of two runs of one task, that with the lower number goes
 	// on. It is the Unix time in milliseconds at which the run began or its node last woke from a long sleep, or
 	// 0 if the run is being stopped. Releases before 0.4 send none.
-	// It is not a count, because a coordinator that starts without a network has no earlier claim to count
-	// from. A wrong clock can only stop the wrong one of two runs.
+	//
+	// A generation is not a count, because a coordinator that starts without a network has no earlier claim to
+	// count from. A wrong clock can only stop the wrong one of two runs.
 	Generations []int64 `cbor:"90,keyasint,omitempty"`
 	// Fetching means that the job is uncommitted, and that none of the running tasks has its files yet.
 	Fetching bool `cbor:"100,keyasint,omitempty"`

@@ -16,6 +16,7 @@ import (
 // no input ranges, or a bad one could change what a worker signs (rule R9). Small results are stored like
 // all others, or reading, copying and collection would need a second path (rule R12). Tasks are not
 // started ahead of a free slot, because they could not be stolen from behind a hung task.
+// Short tasks still need votes, for strict jobs, and lifelines, which deliver a requeued span to idle nodes.
 const (
 	// ShortTask is the longest task that runs in a span: two of them fill one. It covers the
 	// shortest native commands.

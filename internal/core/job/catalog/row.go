@@ -22,8 +22,9 @@ type Row struct {
 	// IsSelfContained means that the job needs only its manifest, its ledger and a table of empty splits, all of which
 	// fit in one message. The data of any other job is left to repair.
 	//
-	// Repair takes about 1 kB of memory for each job. It has every script, every job that ended under an earlier
-	// release, and every job with secrets, logs, results outside its receipts, or inputs that it may still need.
+	// Repair takes about 1 kB of memory for each of those other jobs. They include scripts, memoized jobs, jobs that
+	// ended under an earlier release, and jobs with a record, secrets, logs, results outside their receipts, or inputs
+	// that they may still need.
 	IsSelfContained bool
 	// LacksResult means that this node knows of the job's result, but does not have the receipts that lead to it.
 	LacksResult bool

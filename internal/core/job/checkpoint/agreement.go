@@ -67,7 +67,8 @@ type cut struct {
 // When the latest reports of all ranks are quiet, a round asks each to store the state that it has reported. That
 // state began before the report, and lasted until after the request, or the rank refuses. So all states of a round
 // without a refusal existed when the round began.
-// That is only what a shared disk would hold after a crash, so each checkpoint includes the previous one.
+//
+// Such a cut is only what a shared disk would hold after a crash, so each checkpoint includes the previous one.
 //
 // Invariants:
 //   - A cut has the part of every rank that takes part, as of one moment.

@@ -44,7 +44,7 @@ type EarlyConfig struct {
 // committed, ends and needs them no more, or fails because they are gone.
 //
 // The special cases are:
-//   - A job fails if one of its input files is overwritten before the commit.
+//   - A job fails if an input file that it reads in place is overwritten before the node has stored it.
 //   - After a restart, the node commits the job, or fails it if the inputs were never stored. Files that were
 //     read in place are not reopened.
 //   - The commit is reported only when its RPC has returned, because a coordinator may have given this node

@@ -7,6 +7,8 @@ import (
 
 // Origin tells a file from its copies, on every machine that mounts its file system. No program that copies
 // files can set these attributes. Times are in nanoseconds since the Unix epoch.
+//
+// A marker file could also reveal a shared disk, but would litter the user's directory.
 type Origin struct {
 	Inode   uint64 `cbor:"1,keyasint"`
 	Born    int64  `cbor:"2,keyasint"` // 0 if the file system does not report it

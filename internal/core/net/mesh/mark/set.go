@@ -184,6 +184,7 @@ func (s *Set) makeRoom(records map[peer.ID]record, id peer.ID) bool {
 
 // restate signs a new mark of this node if the one in records does not say what the node means to. Every
 // node repeats that its region ranks holders, so that this outlives the member that stated it first.
+// For example, a node that was restored from a backup meets its own later mark, and signs a higher version.
 func (s *Set) restate(records map[peer.ID]record) bool {
 	for id, r := range records {
 		if r.RanksHolders && r.Region == s.self.Region && s.cfg.IsMember(id) {
