@@ -25,7 +25,9 @@ func (t *claimTracker) heartbeat(now time.Time, from peer.ID, boot uint64, held 
 	}
 	return t.free(now, from, func(k protocol.Key, c claim) bool {
 		hasStopped := c.running && !c.stopped.IsZero()
-		isOverdue := restarted || hasStopped || now.Sub(c.awarded) > t.plan.traits.Timeouts.Award
+		mayBeForThisBoot := !c.running && now.Sub(c.awarded) <= awardGrace/2 // the heartbeat may have crossed the award
+		wasLost := restarted && !mayBeForThisBoot
+		isOverdue := wasLost || hasStopped || now.Sub(c.awarded) > t.plan.traits.Timeouts.Award
 		return !holds[k] && isOverdue && !t.awaitsAdoption(c)
 	}, "its node no longer holds it")
 }

@@ -73,3 +73,20 @@ func TestRunTimeAfterRestart(t *testing.T) {
 		}
 	}
 }
+
+// A coordinator may award a task to a node that has restarted, before it gets that node's first heartbeat.
+func TestFirstHeartbeatKeepsAFreshAward(t *testing.T) {
+	const oldBoot, newBoot = 1, 2
+	for age, want := range map[time.Duration]bool{0: true, awardGrace: false} {
+		s, now := aloneCoordinator(3, scriptManifest(1))
+		s.Begin(now)
+		worker := s.cluster.live[slices.IndexFunc(s.cluster.live, func(n Node) bool { return n.ID != s.self })].ID
+		s.Pinged(now, worker, oldBoot, nil, 0)
+		s.claims.awarded(now, protocol.Key{}, claim{by: worker}, false)
+
+		s.Pinged(now.Add(age), worker, newBoot, nil, 0)
+		if got := s.claims.isClaimed(protocol.Key{}); got != want {
+			t.Errorf("%v after its award, the task is claimed: %t", age, got)
+		}
+	}
+}
