@@ -3,6 +3,7 @@
 package main_test
 
 import (
+	"context"
 	"fmt"
 	"os"
 	"os/exec"
@@ -182,8 +183,8 @@ func (p *process) wantCancelledBy(other *process) {
 	}
 }
 
-// updateWithLargeFiles spreads a file after the first update. Its segments outlast the other updates, and the
-// collections of a node that has gone back to the release.
+// updateWithLargeFiles spreads a file after the first update. Its segments outlast the other updates, and an
+// attempt to go back to the release, which must refuse today's store.
 func updateWithLargeFiles(t *testing.T, release string) {
 	m := newMachine(t)
 	current, old := m.bin, earlierBinary(t, release)
@@ -214,8 +215,16 @@ func updateWithLargeFiles(t *testing.T, release string) {
 		}
 		check("/spread")
 	}
-	m.bin = old // it has today's store format
-	nodes[2] = m.update(nodes[2])
+
+	nodes[2].interrupt()
+	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
+	defer cancel()
+	back := exec.CommandContext(ctx, old, "--dir", nodes[2].home, "start")
+	back.Env = append(os.Environ(), m.env...)
+	if out, err := back.CombinedOutput(); err == nil || !strings.Contains(string(out), "a later release") {
+		t.Errorf("the earlier release has started with %v: %s", err, out)
+	}
+	nodes[2] = m.startUpdated(nodes[2])
 	m.meets(nodes...)
 	check("/spread")
 }
