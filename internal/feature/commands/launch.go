@@ -83,6 +83,9 @@ func (c *commandLaunch) run(ctx context.Context) ([]byte, error) {
 	defer unshare()
 
 	setup := command.Setup{Files: files, Slots: c.manifest.Require.Cores, Mounts: c.mounts(), Access: scriptrun.AccessOf(ctx), Image: root}
+	if !c.manifest.Traits().Scripts { // a script is the only command of its job
+		setup.Job = c.Work.Job.String()
+	}
 	if run.Program, run.In, err = c.program(setup, run.In); err != nil {
 		return nil, err
 	}

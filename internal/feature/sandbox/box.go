@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"slices"
 
 	"golang.org/x/sys/unix"
@@ -18,29 +17,26 @@ import (
 
 // Box is the sandbox of one command.
 type Box struct {
-	policy    *Policy
-	layout    rootfs.Layout
-	placement rootfs.Placement
-	// The command's directories are in parent. With namespaces, scratch and shm appear as rootfs.ScratchPaths and
-	// rootfs.ShmPath.
-	parent, workDir, home, tmp, scratch, shm string
+	*site
+	helper  *Helper
+	layout  rootfs.Layout
+	workDir string
 	// workMode is the mode that workDir had before admitUsers, or 0.
-	workMode os.FileMode
-	handover handover
+	workMode  os.FileMode
+	handover  handover
+	pins      string // where they are mounted, or ""; see pin
+	untouched bool   // the command has ended, and Untouched has found no change
 
-	view       *rootfs.View  // nil without namespaces
-	ownMounts  []uint64      // the IDs of the view's mounts that hold only the command's files
-	rules      *ruleset      // nil without Landlock
-	supervisor *supervisor   // nil until Start, and if the policy has none
-	joins      chan func()   // run on the thread that has started the command
-	closed     chan struct{} // closed by Close
-
-	ipc    *sysv.Namespace // nil if the command is in the machine's
-	helper *Helper         // takes ipc back
+	supervisor *supervisor // nil until Start, and if the policy has none
+	hasThread  bool        // a confined thread runs what it receives from joins
+	joins      chan func()
+	closed     chan struct{}   // closed by Close and Recycle
+	ipc        *sysv.Namespace // nil if the command is in the machine's
 }
 
-// Open prepares a sandbox for a command that runs in dir, which must be the only entry of its parent.
-// Once the command's processes have exited, the caller must call Close and remove the other entries.
+// Open prepares a sandbox for a command that runs in dir. The other entries of its parent belong to the helper,
+// and that parent is the same for all of its commands. Once the command's processes have exited, the caller must
+// call Close or Recycle.
 func (h *Helper) Open(p *Policy, dir string, l rootfs.Layout) (_ *Box, err error) {
 	if hasImage := l.Root != nil; hasImage != p.Image || hasImage && !p.Layers.Namespaces {
 		return nil, errors.New("an image needs a sandbox with namespaces; meshnode doctor on the node says how to allow them")
@@ -53,57 +49,20 @@ func (h *Helper) Open(p *Policy, dir string, l rootfs.Layout) (_ *Box, err error
 	if dir, err = Resolve(dir); err != nil {
 		return nil, err
 	}
-	parent := filepath.Dir(dir)
-	b := &Box{
-		policy: p, layout: l, joins: make(chan func()), closed: make(chan struct{}),
-		parent: parent, workDir: dir, home: HomeDir(dir),
-		tmp: filepath.Join(parent, tempName), scratch: filepath.Join(parent, scratchName), shm: filepath.Join(parent, shmName),
+
+	b := &Box{site: newSite(p, dir), helper: h, layout: l, workDir: dir, joins: make(chan func()), closed: make(chan struct{})}
+	if !h.reuse(b) {
+		err = h.build(b)
 	}
-	defer func() {
-		if err != nil {
-			b.Close()
-		}
-	}()
-	for _, dir := range b.own()[1:] {
-		if err := os.Mkdir(dir, 0o700); err != nil {
-			return nil, err
-		}
+	if err == nil {
+		err = b.pin()
 	}
-	if err := h.update(p, filepath.Join(filepath.Dir(parent), "mounts"), b.home); err != nil {
+	if err != nil {
+		b.Close()
 		return nil, err
-	}
-	var readable, listable, placed []string
-	if p.Layers.Namespaces {
-		if placed, err = h.buildView(b); err != nil {
-			return nil, fmt.Errorf("building the root directory: %w", err)
-		}
-		readable = []string{b.view.Dir}
-		if p.Image { // the mounts that must stay as they are in it are read-only
-			placed = append(placed, b.view.Dir)
-		}
-	} else {
-		b.placement = l.RefuseAll("the node's sandbox has no namespaces (meshnode doctor there says how to allow them)")
-		for _, root := range p.Read {
-			parts := h.partsOf(p, root)
-			readable = append(readable, parts...)
-			if !slices.Contains(parts, root) {
-				listable = append(listable, root) // Python, for one, finds modules by listing directories
-			}
-		}
-	}
-	if err := l.MissingTree(b.placement); err != nil {
-		return nil, err
-	}
-	if p.HasUsers() {
-		if err := b.admitUsers(); err != nil {
-			return nil, err
-		}
 	}
 	h.takeIPC(b)
-	if p.Layers.Landlock > 0 {
-		b.rules, err = newRuleset(p, readable, listable, slices.Concat(p.Write, b.own(), placed), h.terminalPaths())
-	}
-	return b, err
+	return b, nil
 }
 
 // own returns the directories that the command can write, starting with its working directory.
@@ -139,36 +98,44 @@ func (b *Box) Env() []string {
 	return append(env, b.policy.Env...)
 }
 
-// Start starts cmd in the sandbox. It may be called once. The thread that starts cmd lives until
-// Close, so cmd may use a parent-death signal.
+// Start starts cmd in the sandbox. It may be called again only if it has failed. The thread that starts cmd lives
+// until Close, so cmd may use a parent-death signal.
 func (b *Box) Start(cmd *exec.Cmd) error {
 	if err := b.view.CoverProc(false); err != nil {
 		return err
 	}
 	b.layout.Adjust(&b.placement, &cmd.Dir, &cmd.Env)
+	start := func() error { return b.handover.start(cmd) }
+	if b.hasThread {
+		return b.onThread(start)
+	}
+
 	started := make(chan error, 1)
 	onOwnThread(func() {
-		var listener *os.File
-		err := b.enterIPC()
-		if err == nil {
-			err = b.restrict()
+		if err := b.confineThread(); err != nil {
+			started <- err
+			return
 		}
-		if err == nil && b.policy.Confines() {
-			listener, err = newFilter(b.policy, os.Getpid(), unix.Gettid(), b.ipc != nil).install(b.policy.Layers)
-		}
-		if listener != nil {
-			b.supervisor = supervise(listener, b)
-		}
-		if err == nil {
-			err = b.handover.start(cmd)
-		}
-		started <- err
-		if err == nil {
-			b.serveJoins()
-		}
-		<-b.closed
+		b.hasThread = true
+		started <- start()
+		b.serveJoins()
 	})
 	return <-started
+}
+
+// confineThread applies all layers to the calling thread, so that its children have them.
+func (b *Box) confineThread() error {
+	if err := b.enterIPC(); err != nil {
+		return err
+	}
+	if err := b.restrict(); err != nil || !b.policy.Confines() {
+		return err
+	}
+	listener, err := newFilter(b.policy, os.Getpid(), unix.Gettid(), b.ipc != nil).install(b.policy.Layers)
+	if listener != nil {
+		b.supervisor = supervise(listener, b)
+	}
+	return err
 }
 
 // Do calls f with the command's access to files, so that f can safely follow the command's symbolic
@@ -226,14 +193,20 @@ func (b *Box) UsedNode() bool {
 	return b.policy.Confines() && (b.supervisor == nil || b.supervisor.usedNode.Load())
 }
 
-// Close releases the sandbox. Any process that remains stays confined.
+// Close releases the sandbox, and removes everything beside the working directory. Any process that remains stays
+// confined.
 func (b *Box) Close() {
+	b.stop()
+	b.helper.demolish(b.site, b.workDir)
+}
+
+// stop releases all but the site.
+func (b *Box) stop() {
 	close(b.closed)
 	if b.supervisor != nil {
 		b.supervisor.close()
 	}
 	b.dismissUsers()
 	b.releaseIPC()
-	b.rules.close()
-	b.view.Close()
+	b.unpin()
 }

@@ -57,4 +57,6 @@ func (b *Box) Hints(stderr string) string      { return b.policy.pathHint(stderr
 func (*Box) IPCMemory() (int64, int64)         { return 0, 0 }
 func (*Box) UsedNode() bool                    { return false }
 func (*Box) Placement() rootfs.Placement       { return rootfs.Placement{} }
+func (*Box) Untouched() bool                   { return false }
+func (*Box) Recycle() bool                     { return false }
 func (*Box) Close()                            {}

@@ -20,7 +20,8 @@
 // processes from that thread.
 //
 // The helper must be a subreaper whose only descendants are the processes of one Box. It serves only
-// policies of one [Policy.Domain], because its namespaces outlast a command.
+// policies of one [Policy.Domain], because its namespaces outlast a command. The view of files
+// can pass from one command of a job to the next; see [Box.Recycle].
 //
 // A [rootfs.Layout] shows a command's own files at further paths, such as those of its submitter. That needs
 // namespaces. [StartPlaced] does the same for a command that is not confined. With a [rootfs.Root], the

@@ -37,12 +37,14 @@ type Helper struct {
 	layer      overlay.Layer // takes the place of the base for commands with an image
 
 	spareIPC *sysv.Namespace // see takeIPC
+	kept     *site           // that of the last command, if the next may have it
+	freer    dirFreer
 }
 
 // mountedFile is a mount, and the identity of its source.
 type mountedFile struct {
 	rootfs.Mount
-	device, inode uint64
+	sourceID
 }
 
 // update prepares for a policy. Views are mounted below dir, where other processes do not see them.
@@ -97,6 +99,9 @@ func (h *Helper) setUp(p *Policy, dir string) error {
 		}
 	} else {
 		h.terminals = mountTerminals(dir)
+	}
+	if err := os.Mkdir(filepath.Join(dir, pinsName), 0o700); err != nil {
+		return err
 	}
 	h.dir = dir
 	return nil
@@ -181,13 +186,8 @@ func (h *Helper) mountsOf(b *Box) ([]rootfs.Mount, error) {
 	mounts = append(mounts, h.users...)
 	slices.SortStableFunc(mounts, rootfs.ByTarget)
 
-	// Files cannot be renamed across mounts, so the command's directories are in one. This process and the node
-	// use their paths, so the command must not replace them with links. The kernel refuses that for a directory
-	// on which something is mounted, even if another mount covers it.
-	for _, dir := range []string{b.parent, b.workDir, b.home, b.parent} {
-		mounts = append(mounts, rootfs.Mount{Source: dir, Target: dir})
-	}
-	return mounts, nil
+	// Files cannot be renamed across mounts, so the command's directories are in one.
+	return append(mounts, rootfs.Mount{Source: b.parent, Target: b.parent}), nil
 }
 
 // devices returns the devices that are mounted one by one.
@@ -219,9 +219,7 @@ func (h *Helper) newView(b *Box) (*rootfs.View, error) {
 			own = append(own, m)
 			continue
 		}
-		var st unix.Stat_t
-		_ = unix.Lstat(m.Source, &st) // a missing source has no identity
-		shared = append(shared, mountedFile{m, st.Dev, st.Ino})
+		shared = append(shared, mountedFile{m, identifySource(m.Source)})
 	}
 	if err := h.updateBase(shared); err != nil {
 		return nil, err

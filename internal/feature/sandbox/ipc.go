@@ -11,7 +11,6 @@ func (h *Helper) takeIPC(b *Box) {
 	if !b.policy.Layers.Namespaces || !b.policy.Confines() {
 		return
 	}
-	b.helper = h
 	b.ipc, h.spareIPC = h.spareIPC, nil
 	if b.ipc != nil {
 		return

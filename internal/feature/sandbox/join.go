@@ -16,10 +16,13 @@ import (
 
 // Join starts another process beside the command, which must have started. The same thread forks both, so they
 // have one root directory, Landlock domain, filter and supervisor.
-func (b *Box) Join(cmd *exec.Cmd) error {
+func (b *Box) Join(cmd *exec.Cmd) error { return b.onThread(cmd.Start) }
+
+// onThread calls start on the confined thread.
+func (b *Box) onThread(start func() error) error {
 	started := make(chan error, 1)
 	select {
-	case b.joins <- func() { started <- cmd.Start() }:
+	case b.joins <- func() { started <- start() }:
 		return <-started
 	case <-b.closed:
 		return errors.New("the sandbox is closed")

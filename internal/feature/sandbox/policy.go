@@ -44,6 +44,8 @@ type Policy struct {
 
 	// The helper sets the rest for the command at hand.
 
+	// Job, if set, names the command's job. The view of files can then pass to the next command of that job.
+	Job string `cbor:"-"`
 	// Port, if not 0, is a free TCP port on whose loopback addresses the command may listen even without the network.
 	Port int `cbor:"-"`
 	// OwnProgram lets the command run the helper's program.

@@ -18,11 +18,17 @@ import (
 
 // outcome is a report in a comparable form.
 type outcome struct {
-	out, err     string
-	exit, signal int
-	why          string
-	files        map[string]string
-	missing      []string
+	out, err      string
+	exit, signal  int
+	why           string
+	files         map[string]string
+	missing, left []string
+}
+
+// sorted describes an outcome with its lines of output in order.
+func (o outcome) sorted() string {
+	o.out = strings.Join(slices.Sorted(strings.Lines(o.out)), "")
+	return fmt.Sprintf("%+v", o)
 }
 
 type kept struct {
@@ -37,7 +43,11 @@ func (k *kept) Close() error {
 
 func runCommands(t *testing.T, p *subprocesstest.Pool, limits protocol.Limits, input string) []outcome {
 	t.Helper()
-	r := runWith(t, p, subprocess.Run{Program: Batch{}, Limits: limits, Env: []string{"A=1"}}, input)
+	return outcomesOf(t, runWith(t, p, subprocess.Run{Program: Batch{}, Limits: limits, Env: []string{"A=1"}}, input))
+}
+
+func outcomesOf(t *testing.T, r subprocesstest.Result) []outcome {
+	t.Helper()
 	if r.Err != nil {
 		t.Fatalf("the task failed: %v", r.Err)
 	}
@@ -58,6 +68,7 @@ func runCommands(t *testing.T, p *subprocesstest.Pool, limits protocol.Limits, i
 			t.Errorf("began %v, took %v", end.Started, end.Duration)
 		}
 		o.out, o.err, o.exit, o.signal, o.why, o.missing = out.String(), errout.String(), end.Exit, end.Signal, end.Reason, end.Missing
+		o.left = end.Left
 		all = append(all, o)
 	}
 }

@@ -21,8 +21,8 @@ import (
 // process fails to start, the caller must run the shell, which either knows what to do or reports
 // the error.
 func directCommand(t *task, what *shell) *exec.Cmd {
-	needsSetUp := t.Sandbox != nil || hasLauncher(t) || len(t.layout.Places) > 0
-	if what.name != "" || needsSetUp {
+	needsSetUp := hasLauncher(t) || len(t.layout.Places) > 0
+	if what.name != "" || needsSetUp || !t.sandboxAllowsDirect(what) {
 		return nil
 	}
 	args := splitWords(what.text)
@@ -40,6 +40,19 @@ func directCommand(t *task, what *shell) *exec.Cmd {
 	attr := dieWithThread()
 	attr.Pgid = directGroup()
 	return &exec.Cmd{Path: path, Args: args, Dir: what.dir, Env: append(slices.Clip(what.env), "PWD="+pwd), SysProcAttr: attr}
+}
+
+// sandboxAllowsDirect reports whether the task's sandbox, if it has one, lets a command start without the shell.
+//
+// Without namespaces, joining directGroup needs the supervisor, which cannot answer during a fork. The program and
+// the directory are looked up outside the sandbox, so the job must not choose where: it could learn which paths exist.
+func (t *task) sandboxAllowsDirect(what *shell) bool {
+	p := t.Sandbox
+	if p == nil {
+		return true
+	}
+	path, _ := shellcmd.LookupEnv(what.env, "PATH")
+	return p.Layers.Namespaces && !p.Image && path == p.Path && what.dir == t.Dir
 }
 
 // findProgram returns the first file of that name in the PATH of env, or "" if the shell must search.

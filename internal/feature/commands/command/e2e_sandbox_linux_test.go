@@ -7,14 +7,14 @@ import (
 )
 
 func TestSandboxAllowsWhatIsInside(t *testing.T) {
-	inEachMode(t, func(t *testing.T, c *confinedPool) {
+	asFirstAndLater(t, func(t *testing.T, c *confinedPool) {
 		c.probe(t, c.policy, c.targets(t), "inside")
 		c.wantNoFiles(t)
 	})
 }
 
 func TestSandboxPassesDatagramsWithinATask(t *testing.T) {
-	inEachMode(t, func(t *testing.T, c *confinedPool) {
+	asFirstAndLater(t, func(t *testing.T, c *confinedPool) {
 		if !c.policy.Layers.Supervisor {
 			return // TestSandboxDeniesWhatIsOutside checks that it gets no such socket
 		}

@@ -49,6 +49,7 @@ type handler struct {
 
 	// These are owned by the goroutine that runs tasks.
 	dir     taskDir
+	dirJob  string                        // if dir is kept only as part of a sandbox, the job that may have it
 	batch   *bufio.Reader                 // reads the input of a batch
 	outputs [2][subprocess.ChunkSize]byte // buffers for a command's standard output and standard error
 
@@ -58,7 +59,6 @@ type handler struct {
 	group    int          // its process group
 	box      *sandbox.Box // its sandbox, if it has one
 	helper   sandbox.Helper
-	freer    dirFreer
 	usedNode bool // see subprocess.Report.UsedNode
 }
 
@@ -76,6 +76,9 @@ func (h *handler) Run(from *subprocess.Task) (result subprocess.Result) {
 		t.Setup = &t.Batch.Setup
 	} else {
 		t.Setup = &t.Single.Setup
+	}
+	if t.Sandbox != nil {
+		t.Sandbox.Job = t.Job
 	}
 	t.addImageEnv()
 	release, err := t.prepareAccess()
@@ -100,7 +103,7 @@ func (h *handler) Shutdown() {
 	h.mu.Lock() // never unlocked, so that nothing else can start
 	leaders.close()
 	killAll(h.group)
-	h.closeBox()
+	h.closeBox(false)
 	h.removeStaging()
 	if h.root != "" {
 		_ = filetree.RemoveAll(h.root) // the pool tries again when it closes

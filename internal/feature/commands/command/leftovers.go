@@ -49,7 +49,7 @@ func (h *handler) noteEffects(t *task, e *shellcmd.Command, returned map[string]
 	for _, name := range changed {
 		left = append(left, leftover{filepath.Join(t.Dir, name), e.FromWorkDir(name)})
 	}
-	if home := sandbox.HomeDir(t.Dir); t.Sandbox != nil {
+	if home := sandbox.HomeDir(t.Dir); t.Sandbox != nil && !h.isBoxUntouched() {
 		created, all := workspace.Created(home, limit)
 		complete = complete && all
 		for _, name := range created {

@@ -30,6 +30,8 @@ type Setup struct {
 	DriverDirs []string
 	// Sandbox, if set, confines each command. If it cannot be applied, the command does not start.
 	Sandbox *sandbox.Policy
+	// Job, if set, names the job. Its commands can then reuse each other's sandbox while that is untouched.
+	Job string
 	// Linger is how long a command's background processes may keep printing after the command
 	// exits. After that, a Single fails, whereas the report of a Batch just ends. If Linger is zero,
 	// they are killed immediately.

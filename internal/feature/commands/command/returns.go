@@ -35,12 +35,14 @@ func (h *handler) endCommand(t *task, e *shellcmd.Command, root string, terminat
 		t.BeginGrace(returnTime)
 	}
 	var returned map[string]bool
-	err := h.asCommand(t, func() (err error) {
-		returned, err = returnFiles(e, root, &h.dir, w, end)
-		return err
-	})
-	if err != nil {
-		return err
+	if len(e.Returns) > 0 { // entering a sandbox takes a thread and two mounts
+		err := h.asCommand(t, func() (err error) {
+			returned, err = returnFiles(e, root, &h.dir, w, end)
+			return err
+		})
+		if err != nil {
+			return err
+		}
 	}
 	if t.isScript() && !stopped {
 		t.endScript(end, terminated)

@@ -29,8 +29,6 @@ const hintWindow = 16 << 10
 func (h *handler) openBox(t *task) (_ *sandbox.Box, err error) {
 	if h.box == nil {
 		if h.box, err = h.helper.Open(t.Sandbox, h.root, t.layout); err != nil {
-			h.box = nil
-			h.removeSiblings()
 			return nil, fmt.Errorf("preparing the sandbox: %w", err)
 		}
 	}
@@ -47,14 +45,27 @@ func (t *task) sandboxFailure(step string, err error) subprocess.Result {
 	return subprocess.Failure(protocol.FailHost, "%s: %v", step, err)
 }
 
-// closeBox closes the current command's sandbox, if it has one. The caller must hold h.mu.
-func (h *handler) closeBox() {
-	if h.box != nil {
-		h.usedNode = h.usedNode || h.box.UsedNode()
-		h.box.Close()
-		h.box = nil
-		h.removeSiblings()
+// closeBox closes the current command's sandbox, if it has one, and reports whether the next command of the job can
+// reuse it. Clean means that no process is left in it. The caller must hold h.mu.
+func (h *handler) closeBox(clean bool) (kept bool) {
+	box := h.box
+	if box == nil {
+		return false
 	}
+	h.box = nil
+	h.usedNode = h.usedNode || box.UsedNode()
+	if clean {
+		return box.Recycle()
+	}
+	box.Close()
+	return false
+}
+
+// isBoxUntouched reports whether the command has certainly left nothing in its sandbox's directories.
+func (h *handler) isBoxUntouched() bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.box != nil && h.box.Untouched()
 }
 
 // removeStaging removes what the places of a command without a sandbox have needed. Their mounts are in another
@@ -97,7 +108,7 @@ func (h *handler) launch(c *process) (err error) {
 	}
 	c.cmd.Env = append(c.cmd.Env, t.imageHome.env()...)
 	c.cmd.Env = append(c.cmd.Env, subprocess.DirVar+"="+t.Dir)
-	if t.Sandbox.Confines() {
+	if t.Sandbox.Confines() && c.denials == nil { // the shell may follow a program that did not start
 		c.denials = &denials{box: box, to: c.outputs[1], printed: stream.NewHeadTail(hintWindow)}
 		c.outputs[1] = io.MultiWriter(c.denials.printed, c.outputs[1])
 	}

@@ -15,7 +15,7 @@ import (
 
 func TestSystemVObjectsArePrivate(t *testing.T) {
 	needs.Tools(t, "ipcmk", "ipcrm")
-	inEachMode(t, func(t *testing.T, c *confinedPool) {
+	asFirstAndLater(t, func(t *testing.T, c *confinedPool) {
 		outside := must(unix.SysvShmGet(unix.IPC_PRIVATE, 56, 0o600))
 		t.Cleanup(func() { _, _ = unix.SysvShmCtl(outside, unix.IPC_RMID, nil) })
 		script := fmt.Sprintf(`ipcrm -m %d && echo removed

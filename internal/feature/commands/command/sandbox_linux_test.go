@@ -28,6 +28,8 @@ type confinedPool struct {
 	policy                   *sandbox.Policy
 	image                    *Image
 	secret, readable, shared string
+	mode                     string
+	reuses                   bool // see setUp
 }
 
 func must[T any](value T, err error) T {
@@ -56,7 +58,7 @@ func newConfinedPool(t testing.TB, mode string, path ...string) *confinedPool {
 	}
 	dir, nodeDir := t.TempDir(), must(os.MkdirTemp("", "n")) // short enough for sockets in a task's TMPDIR
 	t.Cleanup(func() { os.RemoveAll(nodeDir) })
-	c := &confinedPool{secret: filepath.Join(dir, "secret"), readable: filepath.Join(dir, "readable"), shared: t.TempDir()}
+	c := &confinedPool{mode: mode, secret: filepath.Join(dir, "secret"), readable: filepath.Join(dir, "readable"), shared: t.TempDir()}
 	for _, path := range []string{c.secret, c.readable} {
 		must(0, os.WriteFile(path, []byte("text"), 0o600))
 	}
@@ -87,7 +89,8 @@ func (c *confinedPool) wantNoFiles(t *testing.T) {
 
 func (c *confinedPool) shell(t testing.TB, command string) subprocesstest.Result {
 	t.Helper()
-	return runWith(t, c.Pool, subprocess.Run{Program: Single{Text: command, Setup: Setup{Sandbox: c.policy}}}, "")
+	setup, text := c.setUp(t, c.policy, command)
+	return runWith(t, c.Pool, subprocess.Run{Program: Single{Text: text, Setup: setup}}, "")
 }
 
 // targets creates what the probes aim at, and returns their environment.
@@ -127,15 +130,15 @@ func (c *confinedPool) targets(t *testing.T) []string {
 // probe runs testdata/probes.py and returns its lines.
 func (c *confinedPool) probe(t *testing.T, policy *sandbox.Policy, env []string, mode string) []string {
 	t.Helper()
-	program := Single{Text: "HELPER=$PPID python3 probes.py " + mode, Setup: shipping(subprocess.File{Name: "probes.py", Path: "testdata/probes.py"})}
-	program.Sandbox = policy
-	r := runWith(t, c.Pool, subprocess.Run{Program: program, Env: env}, "")
+	setup, text := c.setUp(t, policy, "HELPER=$PPID python3 probes.py "+mode)
+	setup.Files.Shipped = []subprocess.File{{Name: "probes.py", Path: "testdata/probes.py"}}
+	r := runWith(t, c.Pool, subprocess.Run{Program: Single{Text: text, Setup: setup}, Env: env}, "")
 	wantKind(t, r, "")
 	return strings.Split(strings.TrimSpace(r.Out), "\n")
 }
 
 func TestSandboxDeniesWhatIsOutside(t *testing.T) {
-	inEachMode(t, func(t *testing.T, c *confinedPool) {
+	asFirstAndLater(t, func(t *testing.T, c *confinedPool) {
 		env := c.targets(t)
 		free := c.probe(t, nil, env, "outside")
 		if len(free) < 30 {
@@ -211,7 +214,7 @@ func TestSandboxSeparatesTasks(t *testing.T) {
 }
 
 func TestSandboxedProcessesEndWithTheirTask(t *testing.T) {
-	inEachMode(t, func(t *testing.T, c *confinedPool) {
+	asFirstAndLater(t, func(t *testing.T, c *confinedPool) {
 		pipe := filepath.Join(c.shared, "pipe")
 		must(0, syscall.Mkfifo(pipe, 0o600))
 		reader := must(syscall.Open(pipe, syscall.O_RDONLY|syscall.O_NONBLOCK|syscall.O_CLOEXEC, 0))
@@ -224,7 +227,7 @@ func TestSandboxedProcessesEndWithTheirTask(t *testing.T) {
 	})
 }
 
-func TestSandboxReturnsOnlyReadableFiles(t *testing.T) { inEachMode(t, returnsOnlyReadableFiles) }
+func TestSandboxReturnsOnlyReadableFiles(t *testing.T) { asFirstAndLater(t, returnsOnlyReadableFiles) }
 
 func returnsOnlyReadableFiles(t *testing.T, c *confinedPool) {
 	var input []byte
@@ -236,9 +239,13 @@ func returnsOnlyReadableFiles(t *testing.T, c *confinedPool) {
 		{Command: "true", Dir: filepath.Dir(c.secret), Returns: []string{"secret"}},
 		{Command: "true", Dir: filepath.Dir(c.secret), Returns: []string{"secret"}, Shell: "no-such-shell"},
 	} {
+		if c.reuses {
+			input = shellcmd.Append(input, &shellcmd.Command{Command: "true"})
+		}
 		input = shellcmd.Append(input, e)
 	}
-	r := runWith(t, c.Pool, subprocess.Run{Program: Batch{Setup: Setup{Sandbox: c.policy}}}, string(input))
+	setup, _ := c.setUp(t, c.policy, "")
+	r := runWith(t, c.Pool, subprocess.Run{Program: Batch{Setup: setup}}, string(input))
 	wantKind(t, r, "")
 	if strings.Contains(strings.ReplaceAll(r.Out, "echo text", ""), "text") || !strings.Contains(r.Out, "ok\n") {
 		t.Errorf("the reports are %q", r.Out)
@@ -246,7 +253,7 @@ func returnsOnlyReadableFiles(t *testing.T, c *confinedPool) {
 }
 
 func TestSandboxIgnoresReplacedPaths(t *testing.T) {
-	inEachMode(t, func(t *testing.T, c *confinedPool) {
+	asFirstAndLater(t, func(t *testing.T, c *confinedPool) {
 		c.policy.Read = append(c.policy.Read, filepath.Join(c.shared, "later"), filepath.Join(c.shared, "later", "secret"), "/missing")
 		wantKind(t, c.shell(t, "ln -s "+filepath.Dir(c.secret)+" "+c.shared+"/later"), "")
 		r := c.shell(t, "cat "+c.shared+"/later/secret "+c.secret)

@@ -75,6 +75,9 @@ func (d *taskDir) list(t *task, e *shellcmd.Command) ([]workspace.File, error) {
 // openTaskDir provides a filled directory for a command. It blocks forever if the child is exiting.
 func (h *handler) openTaskDir(t *task, e *shellcmd.Command, in io.Reader) error {
 	h.mu.Lock()
+	if h.dirJob != "" && h.dirJob != t.Job {
+		h.dir.Remove()
+	}
 	h.dir.SetPublic(t.Sandbox.HasUsers())
 	err := h.dir.Open(t.Dir, t.Files.keptFor())
 	h.root = h.dir.Path()
@@ -97,13 +100,19 @@ func (h *handler) openTaskDir(t *task, e *shellcmd.Command, in io.Reader) error 
 func (h *handler) releaseTaskDir(t *task, clean bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.closeBox()
+	keptBox := h.closeBox(clean)
 	t.closeMounts()
 	h.removeStaging()
+
+	h.dirJob = ""
 	shortCommands := t.Batch != nil && t.Sandbox == nil
-	if clean && (t.FilesKey != "" || shortCommands) {
+	switch {
+	case clean && (t.FilesKey != "" || shortCommands):
 		h.dir.Reset()
-	} else {
+	case keptBox: // its rules refer to the directory
+		h.dir.Reset()
+		h.dirJob = t.Job
+	default:
 		h.dir.Remove()
 	}
 	h.group = 0

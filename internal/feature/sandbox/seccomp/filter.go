@@ -48,60 +48,30 @@ type Clause struct {
 }
 
 // When returns the clause that selects an action if all conditions hold.
-func When(then Action, all ...Condition) Clause { return Clause{then, all} }
+func When(then Action, all ...Condition) Clause { return Clause{then, slices.Clone(all)} }
 
-// Offsets in struct seccomp_data, on a little-endian machine.
-const (
-	offsetNumber = 0
-	offsetArch   = 4
-	offsetArgs   = 16
-)
-
-// Filter is a seccomp program; see seccomp(2).
-type Filter []unix.SockFilter
-
-func load(offset int) unix.SockFilter {
-	return unix.SockFilter{Code: unix.BPF_LD | unix.BPF_W | unix.BPF_ABS, K: uint32(offset)}
+// Filter decides the system calls of a thread and its descendants; see seccomp(2).
+type Filter struct {
+	arch, last uint32
+	rules      []rule
+	otherwise  Action
 }
 
-func verdict(a Action) unix.SockFilter {
-	return unix.SockFilter{Code: unix.BPF_RET | unix.BPF_K, K: uint32(a)}
-}
-
-// skipUnless skips n instructions unless the loaded value passes a comparison with k.
-func skipUnless(comparison uint16, k uint32, n int) unix.SockFilter {
-	return unix.SockFilter{Code: unix.BPF_JMP | comparison | unix.BPF_K, K: k, Jf: uint8(n)}
+// rule decides one system call.
+type rule struct {
+	number    uint32
+	clauses   []Clause
+	otherwise Action
 }
 
 // New returns a filter that refuses the system calls of other architectures, such as 32-bit x86,
 // and those that are newer than last. Programs treat ENOSYS as a sign of an older kernel.
-func New(arch, last uint32) Filter {
-	return Filter{
-		load(offsetArch),
-		{Code: unix.BPF_JMP | unix.BPF_JEQ | unix.BPF_K, K: arch, Jt: 1},
-		verdict(Fail(unix.ENOSYS)),
-		load(offsetNumber),
-		skipUnless(unix.BPF_JGT, last, 1),
-		verdict(Fail(unix.ENOSYS)),
-	}
-}
+func New(arch, last uint32) Filter { return Filter{arch: arch, last: last, otherwise: Denied} }
 
-// Rule decides one system call: by the first clause that holds, or else by otherwise.
+// Rule decides one system call: by the first clause that holds, or else by otherwise. Of two rules for one call,
+// the first counts.
 func (f *Filter) Rule(number uint32, otherwise Action, clauses ...Clause) {
-	var body Filter
-	for _, c := range clauses {
-		tail := Filter{verdict(c.then)}
-		for _, cond := range slices.Backward(c.when) {
-			tail = append(Filter{
-				load(offsetArgs + 8*cond.arg),
-				{Code: unix.BPF_ALU | unix.BPF_AND | unix.BPF_K, K: cond.mask},
-				skipUnless(unix.BPF_JEQ, cond.value, len(tail)),
-			}, tail...)
-		}
-		body = append(body, tail...)
-	}
-	body = append(body, verdict(otherwise))
-	*f = append(append(*f, skipUnless(unix.BPF_JEQ, number, len(body))), body...)
+	f.rules = append(f.rules, rule{number, slices.Clone(clauses), otherwise})
 }
 
 // Always decides system calls regardless of their arguments.
@@ -111,14 +81,15 @@ func (f *Filter) Always(a Action, numbers ...uint32) {
 	}
 }
 
-// Otherwise ends the filter with the action for all other system calls.
-func (f *Filter) Otherwise(a Action) { *f = append(*f, verdict(a)) }
+// Otherwise sets the action for the system calls without a rule. The default is Denied.
+func (f *Filter) Otherwise(a Action) { f.otherwise = a }
 
 // Install applies the filter to the calling thread, with the flags of seccomp(2). If those ask for a listener,
 // it returns the descriptor on which a supervisor receives system calls.
-func (f Filter) Install(flags uintptr) (listener *os.File, err error) {
-	program := unix.SockFprog{Len: uint16(len(f)), Filter: &f[0]}
-	fd, _, errno := unix.Syscall(unix.SYS_SECCOMP, unix.SECCOMP_SET_MODE_FILTER, flags, uintptr(unsafe.Pointer(&program)))
+func (f *Filter) Install(flags uintptr) (listener *os.File, err error) {
+	code := f.compile()
+	header := unix.SockFprog{Len: uint16(len(code)), Filter: &code[0]}
+	fd, _, errno := unix.Syscall(unix.SYS_SECCOMP, unix.SECCOMP_SET_MODE_FILTER, flags, uintptr(unsafe.Pointer(&header)))
 	switch {
 	case errno == unix.EBUSY:
 		return nil, fmt.Errorf("this process already has a seccomp supervisor, as it does in another sandbox and on WSL with mirrored networking: %w", errno)

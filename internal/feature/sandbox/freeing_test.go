@@ -1,4 +1,6 @@
-package command
+//go:build linux && (amd64 || arm64)
+
+package sandbox
 
 import (
 	"os"
@@ -9,10 +11,17 @@ import (
 
 func TestFreerClosesWhatItHolds(t *testing.T) {
 	dir := t.TempDir()
-	must(0, os.Symlink(dir, dir+"/link"))
+	resolved, err := Resolve(dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := os.Symlink(dir, dir+"/link"); err != nil {
+		t.Fatal(err)
+	}
 	countOpen := func() (n int) {
-		for _, fd := range must(filepath.Glob("/proc/self/fd/*")) {
-			if target, _ := os.Readlink(fd); target == must(filepath.EvalSymlinks(dir)) {
+		fds, _ := filepath.Glob("/proc/self/fd/*") // the pattern is valid
+		for _, fd := range fds {
+			if target, _ := os.Readlink(fd); target == resolved {
 				n++
 			}
 		}

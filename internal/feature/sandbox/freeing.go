@@ -1,4 +1,6 @@
-package command
+//go:build linux && (amd64 || arm64)
+
+package sandbox
 
 import (
 	"os"
@@ -37,19 +39,18 @@ func (f *dirFreer) hold(dirs []string) (release func()) {
 	}
 }
 
-// removeSiblings removes everything beside a confined command's directory. The pool tries again
-// when the child exits. The caller must hold h.mu.
-func (h *handler) removeSiblings() {
-	parent := filepath.Dir(h.root)
+// removeSiblings removes everything beside a command's directory. The node tries again when the helper exits.
+func (f *dirFreer) removeSiblings(workDir string) {
+	parent := filepath.Dir(workDir)
 	_ = os.Chmod(parent, 0o700) // the command may have changed that
 	entries, _ := os.ReadDir(parent)
 	var paths []string
 	for _, e := range entries {
-		if e.Name() != filepath.Base(h.root) {
+		if e.Name() != filepath.Base(workDir) {
 			paths = append(paths, filepath.Join(parent, e.Name()))
 		}
 	}
-	release := h.freer.hold(append(overlay.InnerWorkDirs(parent), paths...))
+	release := f.hold(append(overlay.InnerWorkDirs(parent), paths...))
 	defer release()
 	for _, path := range paths {
 		_ = filetree.RemoveAll(path)
