@@ -29,7 +29,8 @@ type Candidate struct {
 // MaxDeclined bounds the nodes of a Stall.
 const MaxDeclined = 512
 
-// Stall is what only its active coordinator knows about a job's next task.
+// Stall is what only its active coordinator knows about a job's next task. It is part of the answer
+// to explain, and not of a status, because a status is polled and listed far more often.
 type Stall struct {
 	Stage int `cbor:"1,keyasint"`
 	// Declined lists the nodes that meet the task's needs, and are known not to start it now.

@@ -1,7 +1,8 @@
 """Moves results between workers, over pipes that connect their nodes.
 
 The worker that needs a result offers a pipe on its node. The program passes only the pipe's name to
-the holder, which joins the pipe and answers requests on it until it closes.
+the holder, which joins the pipe and answers requests on it until it closes. A worker therefore needs
+no open port, and can run in a sandbox.
 """
 
 from __future__ import annotations

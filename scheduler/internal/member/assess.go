@@ -11,6 +11,9 @@ const FullReason = "it is full"
 
 // Assess says whether the node can run a task with these needs now, and why not. Every answer to "who can run
 // this?" comes from here. A lasting obstacle hides one that passes, so an offline or busy node could run the task.
+//
+// A client that compared the needs with its list of peers would miss a rule, such as the network, a role or
+// a region. Clients therefore ask their node.
 func (n *Node) Assess(needs protocol.Needs) protocol.Candidate {
 	obstacle, reason := n.lastingObstacle(needs)
 	if obstacle == "" {

@@ -22,6 +22,7 @@ const (
 )
 
 // meter estimates the rate at which one peer receives data, from its acknowledgments on all streams.
+// It counts bytes after compression, so that the rate describes the link and not the data.
 //
 // A train is a period in which some data is always unacknowledged. Only the time between the
 // acknowledgments of a train is measured, so neither the round trip nor a sender that waits for its

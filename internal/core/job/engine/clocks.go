@@ -96,6 +96,7 @@ type clockComparison struct {
 }
 
 // refresh compares clocks, unless the last comparison found this node's clock right and still holds.
+// It asks only neighbors, because dialing every member would cause a storm of handshakes when a mesh forms.
 func (s *clockSync) refresh(ctx context.Context, last *clockComparison) {
 	neighbors := s.cluster.Neighbors()
 	now := clockComparison{time.Now(), s.cluster.Clock.Local().Round(0), slices.Sorted(slices.Values(neighbors))}
