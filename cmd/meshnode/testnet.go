@@ -26,7 +26,8 @@ first node through --dir. --faults injects failures, which --seed makes repeatab
 --simulate uses virtual time and runs no jobs; its exit status is 1 if the nodes do not
 agree on membership within a minute of the end.
 
-` + execWarning,
+The nodes run WebAssembly programs. Native commands need --allow-exec, which is
+NOT a sandbox: it gives them all rights of your user.`,
 		example: `meshnode --dir /tmp/try testnet --nodes 50 --regions 2
 # Then, in another terminal:
 meshnode --dir /tmp/try peer ls
