@@ -52,6 +52,7 @@ extra:
     reference/json.md: 0.5
     benchmarks.md: 0.7
     contributing.md: 0.5
+    methods.md: 0.5
     design/*: 0.4
 
 nav:
@@ -163,7 +164,9 @@ nav:
           - reference/limits.md
           - reference/json.md
           - reference/http-api.md
-  - Benchmarks: benchmarks.md
+  - Benchmarks:
+      - benchmarks.md
+      - methods.md
   - Development:
       - contributing.md
       - design/architecture.md
