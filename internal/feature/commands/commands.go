@@ -66,10 +66,24 @@ func New(cfg Config) *Host {
 // IsAllowed reports whether the node's owner lets it run commands.
 func (h *Host) IsAllowed() bool { return h.Tenants != nil }
 
+// JoinInProcess implements callhost.Commands.
+func (h *Host) JoinInProcess(reserved int64) (leave func()) {
+	return h.Children.Memory.JoinInProcess(reserved)
+}
+
+// countInProcess is the task.Hook that makes suspended workers give way to the tasks that run in the node's own process.
+func (h *Host) countInProcess(ctx context.Context, w task.Work, next task.RunFunc) (task.Output, error) {
+	if w.Manifest.Stages[w.Task.Stage].InProcess() {
+		defer h.JoinInProcess(w.Grant.Memory)()
+	}
+	return next(ctx, w)
+}
+
 // Feature returns the feature. With network, a sandbox lets the jobs that ask for it use the network.
 func (h *Host) Feature(network bool) core.Feature {
 	f := core.Feature{
 		Launchers: map[protocol.ProgramKind]task.Launcher{protocol.Exec: h.launchCommand, protocol.Binary: h.launchBinary},
+		Hook:      h.countInProcess,
 		Workers:   h,
 	}
 	if h.IsAllowed() {

@@ -4,7 +4,7 @@
 // garbage collector and with it the replies to probes. Programs therefore never run in the node. A
 // [Pool] keeps a few children. Each runs one task at a time, and is killed if its task must stop and
 // cannot be interrupted. A [Worker] is a command that stays running to serve many requests, and
-// [Pool.Borrow] keeps it warm between them.
+// [Pool.Borrow] keeps it warm between them. After [Worker.Keep], it is suspended meanwhile, and stays longer.
 //
 // A program reads its input from standard input, and writes its result to standard output and its
 // log to standard error. The pool carries these streams, and enforces the limits on time and output.

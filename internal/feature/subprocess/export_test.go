@@ -22,5 +22,8 @@ func (p *Pool) StopIdleChildren() {
 	p.group.Wait()
 }
 
+// IsSuspended reports whether the pool has stopped the worker's processes.
+func (w *Worker) IsSuspended() bool { return w.suspension.isFrozen() }
+
 // AddWaiting pretends that n more runs wait for their turn.
 func (p *Pool) AddWaiting(n int64) { p.waiting.Add(n) }

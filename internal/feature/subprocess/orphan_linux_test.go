@@ -9,6 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/meshnode/meshnode/internal/base/proc"
 	"github.com/meshnode/meshnode/internal/feature/commands/command"
 	"github.com/meshnode/meshnode/internal/feature/subprocess"
@@ -32,6 +34,32 @@ func TestKilledNodeLeavesNoProcess(t *testing.T) {
 	if entries, _ := os.ReadDir(dir + "/tasks"); len(entries) != 1 {
 		t.Errorf("stale directories are left: %v", entries)
 	}
+}
+
+func TestKilledNodeLeavesNoSuspendedProcess(t *testing.T) {
+	// The kernel itself wakes an orphan whose new parent is in another session. In a container, it may not be.
+	if err := unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0); err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, 0, 0, 0, 0) }()
+
+	dir := t.TempDir()
+	node, out := subprocesstest.StartNode(t, dir, "echo $PPID; sleep 1000")
+	var child int
+	_, err := fmt.Fscan(out, &child)
+	var frozen *proc.Frozen
+	if err == nil {
+		frozen, err = proc.Freeze(child, time.Minute)
+	}
+	defer frozen.Thaw()
+	_ = node.Process.Kill()
+	_ = node.Wait()
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	subprocesstest.Eventually(t, "no process is left", func() bool { return len(withText(dir)) == 0 })
+	_, _ = syscall.Wait4(child, nil, 0, nil)
 }
 
 func TestChildExitsIfNodeIsKilledWhileItHoldsItsLock(t *testing.T) {

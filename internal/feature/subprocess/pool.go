@@ -24,9 +24,10 @@ import (
 // this only guards against a caller that has no limit itself.
 const maxWaiting = 1 << 16
 
-// keepFilesFactor multiplies Config.Idle for the last child that has an owner's files. The next run often
-// follows an edit, which takes minutes, and a new child would have to copy all files again.
-const keepFilesFactor = 30
+// keepFactor multiplies Config.Idle for the last child that has an owner's files, and for the last suspended worker
+// of a program. The next run often follows an edit, which takes minutes. A new child would have to copy all files
+// again, and a new worker to load its libraries.
+const keepFactor = 30
 
 // Config configures a pool. The zero value of a field selects its default.
 type Config struct {
@@ -75,9 +76,11 @@ func NewPool(cfg Config) *Pool {
 	p := &Pool{cfg: cfg, group: lifetime.NewGroup(), turns: make(chan struct{}, cfg.Size)}
 	p.children.timeout = cfg.Idle
 	p.children.keeps = func(c *child) string { return c.owner }
-	p.children.extension = (keepFilesFactor - 1) * cfg.Idle
+	p.children.extension = (keepFactor - 1) * cfg.Idle
 	p.children.stop = func(c *child) { p.group.Go(c.end) }
 	p.workers.timeout = cfg.Idle
+	p.workers.keeps = (*Worker).keptAs
+	p.workers.extension = (keepFactor - 1) * cfg.Idle
 	p.workers.stop = func(w *Worker) { w.Stop(nil) }
 	return p
 }

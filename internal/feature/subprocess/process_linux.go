@@ -25,6 +25,9 @@ const (
 	deathSignals = true
 )
 
+// CanSuspend reports whether a pool can suspend workers on this system; see Worker.Keep.
+const CanSuspend = true
+
 // lowerPriority lowers a new child's priority and disables core dumps. On Linux, priority is per
 // thread, so it is set for the process group, which contains all of this process's threads.
 func lowerPriority() {
@@ -59,9 +62,11 @@ func ownBinary() (string, error) {
 	return os.Executable()
 }
 
-// ownGroup shields a child from the terminal's signals. A child needs no parent-death signal: when
-// its pipe closes, it kills its descendants and exits.
-func ownGroup() *syscall.SysProcAttr { return &syscall.SysProcAttr{Setpgid: true} }
+// ownGroup shields a child from the terminal's signals. When its pipe closes, a child kills its descendants and
+// exits. The parent-death signal only wakes a suspended child, so that it can do so.
+func ownGroup() *syscall.SysProcAttr {
+	return &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGCONT}
+}
 
 // GrowPipe enlarges a pipe if the user's quota allows it.
 func GrowPipe(f *os.File, size int) {

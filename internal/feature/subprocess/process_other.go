@@ -14,6 +14,9 @@ const (
 	deathSignals = false
 )
 
+// CanSuspend reports whether a pool can suspend workers on this system; see Worker.Keep.
+const CanSuspend = false
+
 // Without Linux's subreapers and /proc, a child still exits when its parent does, but the processes of
 // a child that was killed cannot be found.
 

@@ -54,6 +54,8 @@ type Run struct {
 	// Handover, if set, lets the program outlast a restart of the node. Such a program must need nothing of its parent
 	// but Plan.OnEvent and Plan.OnListen, and must send an event once it has no more use for the files of its run.
 	Handover *handover.Run
+
+	suspension *suspension // set by StartWorker
 }
 
 // Runner runs a program. It is [Pool.Run], or a function that adjusts r and then calls that.

@@ -172,6 +172,7 @@ func (t *running) stop(cause error) {
 	t.stopOnce.Do(func() {
 		t.cause = cause
 		close(t.stopped)
+		t.run.suspension.detach() // the child must be able to read the frame
 		if t.plan.isModule() {
 			// Compiled code cannot be interrupted.
 			t.child.kill()
@@ -196,9 +197,11 @@ func (t *running) watch(ctx context.Context) {
 			late = Errorf(protocol.FailTime, "the program ran longer than its time limit of %v", limit)
 			timer.Reset(limit - time.Since(t.begun))
 			begun = nil
-			var leave func()
-			evicted, leave = t.memory.Join(t.child.pid())
-			defer leave()
+			claim := t.memory.Join(t.child.pid())
+			defer claim.Leave()
+			evicted = claim.Evicted()
+			t.run.suspension.attach(t.child.pid(), claim)
+			defer t.run.suspension.detach()
 		case shortage := <-evicted:
 			if shortage.Preemptible != nil {
 				shortage.Preemptible.GiveWay()

@@ -5,6 +5,7 @@ import (
 	"context"
 	"io"
 	"sync"
+	"sync/atomic"
 
 	"github.com/meshnode/meshnode/internal/base/frame"
 	"github.com/meshnode/meshnode/internal/base/stream"
@@ -33,6 +34,9 @@ type Worker struct {
 	report Report // report and err are valid once exited is closed
 	err    error
 
+	suspension suspension
+	mayKeep    atomic.Bool // see Keep
+
 	mu     sync.Mutex
 	log    io.Writer
 	pid    int           // of the child that runs the command, or 0 until that has started
@@ -52,6 +56,8 @@ func StartWorker(ctx context.Context, start Runner, log io.Writer) *Worker {
 		_ = theirOut.Close()
 	}
 	r := Run{In: wholeFrames{theirIn}, Out: theirOut, Err: stream.Sink(w.writeLog), Hosted: w.host, Ended: hangUp, Immediate: true}
+	w.suspension.stop = cancel
+	r.suspension = &w.suspension
 	go func() {
 		defer close(w.exited)
 		defer cancel(nil)
@@ -121,6 +127,18 @@ func (w *Worker) host(pid int) {
 	}
 }
 
+// Keep tells the next Pool.Return that the command has nothing to do between tasks. The pool then suspends it, and
+// keeps the last such worker of a key for much longer than Config.Idle. It has an effect only if CanSuspend is true.
+func (w *Worker) Keep() { w.mayKeep.Store(CanSuspend) }
+
+// keptAs returns the key of an idle worker that costs no processor time, or "".
+func (w *Worker) keptAs() string {
+	if !w.suspension.isFrozen() {
+		return ""
+	}
+	return w.key
+}
+
 // CloseInput ends the command's standard input, which asks it to exit.
 func (w *Worker) CloseInput() { _ = w.in.Close() }
 
@@ -147,7 +165,7 @@ func (p *Pool) Borrow(key string, start Runner, log io.Writer) (w *Worker, reuse
 	}
 	defer leave()
 	busy := int(p.borrowed.Add(1))
-	if w, ok := p.workers.take(func(w *Worker) bool { return w.key == key }); ok {
+	if w, ok := p.takeWorker(key); ok {
 		w.SetLog(log)
 		return w, true, nil
 	}
@@ -158,12 +176,26 @@ func (p *Pool) Borrow(key string, start Runner, log io.Writer) (w *Worker, reuse
 	return w, false, nil
 }
 
+// takeWorker returns an idle worker with the given key, ready for a task.
+func (p *Pool) takeWorker(key string) (*Worker, bool) {
+	for {
+		w, ok := p.workers.take(func(w *Worker) bool { return w.key == key })
+		if !ok || w.suspension.resume() {
+			return w, ok
+		}
+		w.Stop(nil)
+	}
+}
+
 // Return keeps a worker for another task, or stops it and waits until it has exited. Either way,
 // the borrower's log gets no more writes.
 func (p *Pool) Return(w *Worker, reusable bool) {
 	w.SetLog(nil)
 	w.SetHosted(nil)
 	if reusable && w.key != "" {
+		if w.mayKeep.Swap(false) {
+			w.suspension.begin(p.cfg.Idle)
+		}
 		p.workers.put(w)
 	} else {
 		w.Stop(nil)

@@ -66,6 +66,8 @@ type Commands interface {
 	StartWorker(context.Context, Worker) (calls.Program, error)
 	// ConfinementOf describes the sandbox of the command that has made a request. The node's owner is not confined.
 	ConfinementOf(context.Context) (_ protocol.Confinement, confined bool)
+	// JoinInProcess makes idle commands give their memory to a Go function that needs it, until leave is called.
+	JoinInProcess(reserved int64) (leave func())
 }
 
 // Worker describes a command that is about to answer calls.
@@ -225,6 +227,9 @@ func (h *Host) Start(ctx context.Context, from peer.ID, e *protocol.Engage, gran
 		h.countProcess(ctx)
 	}
 	if e.Program.Kind == protocol.Func {
+		if h.Commands != nil {
+			context.AfterFunc(ctx, h.Commands.JoinInProcess(grant.Memory))
+		}
 		return &funcWorker{runner: h.cfg.Runner, node: c.ID(), ctx: task.WithGPUs(ctx, grant.GPUs), engage: e, slot: slot, to: to}, nil
 	}
 	if h.Commands == nil {

@@ -1,7 +1,11 @@
 package resource
 
 import (
+	"cmp"
+	"maps"
 	"math"
+	"os"
+	"slices"
 	"sync"
 	"time"
 )
@@ -25,19 +29,24 @@ const (
 // Budget keeps the total memory of runs within a node's limit, across any number of pools. A run may
 // use more than it has reserved while memory is free. When the total exceeds the limit, the budget
 // evicts the run that is furthest over its reservation, unless preemptible runs can give way in its
-// place. It measures memory only on Linux.
+// place. Suspended runs go before all others. It measures memory only on Linux.
 //
-// A Budget is safe for concurrent use, and has no goroutine while there are no runs.
+// A Budget is safe for concurrent use, and has no goroutine while all runs are suspended and no other work runs.
 type Budget struct {
 	limit int64
 
-	mu    sync.Mutex
-	runs  map[*budgetRun]bool
-	timer *time.Timer // nil while there are no runs
+	mu sync.Mutex
+	// A run is in at most one of these. It leaves both when it is evicted, so that happens only once.
+	runs      map[*budgetRun]bool
+	suspended map[*budgetRun]int64 // with the bytes that each has
+	inProcess struct{ count, reserved int64 }
+	timer     *time.Timer // nil unless needsChecks
 }
 
 // NewBudget returns a budget of limit bytes.
-func NewBudget(limit int64) *Budget { return &Budget{limit: limit, runs: map[*budgetRun]bool{}} }
+func NewBudget(limit int64) *Budget {
+	return &Budget{limit: limit, runs: map[*budgetRun]bool{}, suspended: map[*budgetRun]int64{}}
+}
 
 // budgetRun is a run that counts against a budget.
 type budgetRun struct {
@@ -48,33 +57,71 @@ type budgetRun struct {
 	evicted chan *Shortage
 }
 
-// join adds a run. The caller must call leave when the run ends or is evicted.
-func (b *Budget) join(r *budgetRun) (leave func()) {
+// update calls change with mu held. It then evicts the suspended runs whose memory other work has reserved, and starts or
+// stops the checks.
+func (b *Budget) update(change func()) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.runs[r] = true
-	if b.timer == nil {
-		b.timer = time.AfterFunc(minBudgetInterval, b.check)
+	change()
+	if len(b.suspended) > 0 {
+		b.evictSuspended(b.demand(nil, 0) - b.limit)
 	}
-	return func() {
-		b.mu.Lock()
-		defer b.mu.Unlock()
-		delete(b.runs, r)
-		if len(b.runs) == 0 && b.timer != nil && b.timer.Stop() { // otherwise check is running
-			b.timer = nil
-		}
+
+	switch needed := b.needsChecks(); {
+	case needed && b.timer == nil:
+		b.timer = time.AfterFunc(minBudgetInterval, b.check)
+	case !needed && b.timer != nil && b.timer.Stop(): // otherwise check is running
+		b.timer = nil
 	}
 }
 
-// check samples the runs, evicts at most one, and schedules the next check.
+// needsChecks reports whether memory may grow in a way that the budget can answer. The caller must hold mu.
+func (b *Budget) needsChecks() bool {
+	return len(b.runs) > 0 || b.inProcess.count > 0 && len(b.suspended) > 0
+}
+
+// demand returns the bytes that all work and the suspended runs need together. Work needs what it has reserved, or
+// what it uses if that is more. The argument own is the memory of the node's process. The caller must hold mu.
+func (b *Budget) demand(used map[*budgetRun]int64, own int64) (total int64) {
+	for r := range b.runs {
+		total += max(r.Reserved, used[r])
+	}
+	for _, n := range b.suspended {
+		total += n
+	}
+	if b.inProcess.count > 0 {
+		total += max(b.inProcess.reserved, own)
+	}
+	return total
+}
+
+// evictSuspended evicts suspended runs, the largest first, until they have freed the missing bytes or none is left.
+// The caller must hold mu.
+func (b *Budget) evictSuspended(missing int64) {
+	for missing > 0 && len(b.suspended) > 0 {
+		largest := slices.MaxFunc(slices.Collect(maps.Keys(b.suspended)), func(x, y *budgetRun) int {
+			return cmp.Compare(b.suspended[x], b.suspended[y])
+		})
+		missing -= b.suspended[largest]
+		delete(b.suspended, largest)
+		largest.evicted <- &Shortage{Text: "other work on the node needed the memory of the idle worker"}
+	}
+}
+
+// check samples the runs, and schedules the next check. In a shortage, it evicts suspended runs, or else one other run.
 func (b *Budget) check() {
 	used := map[*budgetRun]int64{}
 	b.mu.Lock()
 	for r := range b.runs {
 		used[r] = 0
 	}
+	own := int64(0)
+	countsOwn := b.inProcess.count > 0 && len(b.suspended) > 0
 	b.mu.Unlock()
 
+	if countsOwn {
+		own = processMemory(os.Getpid())
+	}
 	total := measure(used, math.MaxInt64)
 	if total > b.limit {
 		total = measure(used, 0)
@@ -87,13 +134,16 @@ func (b *Budget) check() {
 
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if headroom < 0 {
+	if len(b.suspended) > 0 { // the next check shows whether their memory has been enough
+		headroom = min(headroom, b.limit-b.demand(used, own))
+		b.evictSuspended(-headroom)
+	} else if headroom < 0 {
 		if r, shortage := evict(used, floor, -headroom); b.runs[r] {
 			delete(b.runs, r)
 			r.evicted <- shortage
 		}
 	}
-	if len(b.runs) == 0 {
+	if !b.needsChecks() {
 		b.timer = nil
 		return
 	}

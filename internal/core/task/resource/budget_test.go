@@ -1,8 +1,12 @@
 package resource
 
 import (
+	"os"
 	"strings"
 	"testing"
+	"testing/synctest"
+
+	"github.com/meshnode/meshnode/protocol"
 )
 
 func TestVictim(t *testing.T) {
@@ -86,3 +90,32 @@ func TestPreemptibleRunsGiveWay(t *testing.T) {
 type idleRun struct{}
 
 func (idleRun) GiveWay() {}
+
+func TestSuspendedRunsAreNotSampled(t *testing.T) {
+	b := NewBudget(100)
+	isSampling := func() bool {
+		synctest.Wait()
+		b.mu.Lock()
+		defer b.mu.Unlock()
+		return b.timer != nil
+	}
+	synctest.Test(t, func(t *testing.T) {
+		claim := Share{Budget: b}.Limit(protocol.Limits{Memory: 100}, false).Join(os.Getpid())
+		defer claim.Leave()
+		if claim.Suspend(); isSampling() {
+			t.Error("an idle node samples a suspended run")
+		}
+
+		leave := b.JoinInProcess(0)
+		if !isSampling() {
+			t.Error("the memory of a function is not sampled")
+		}
+		if leave(); isSampling() {
+			t.Error("the sampling outlasts the function")
+		}
+
+		if !claim.Resume() || !isSampling() {
+			t.Error("a resumed run is not sampled")
+		}
+	})
+}

@@ -4,5 +4,5 @@
 // run. [WatchDisk] limits the size of a directory. The package only measures and decides: its callers
 // kill the programs.
 //
-// Concurrency: a Budget is safe for concurrent use, and the other types are immutable values.
+// Concurrency: a Budget and its claims are safe for concurrent use, and the other types are immutable values.
 package resource

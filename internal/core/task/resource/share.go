@@ -82,16 +82,6 @@ func (l MemoryLimit) Retry() *Shortage {
 	return retryWith(min(next, ceiling), "the program needs more than "+FormatBytes(l.Bytes)+" of memory")
 }
 
-// Join counts the run in the process child against its node's budget until leave is called. The
-// channel receives a value if the run must be killed.
-func (l MemoryLimit) Join(child int) (evicted <-chan *Shortage, leave func()) {
-	if l.share.Budget == nil {
-		return nil, func() {}
-	}
-	r := &budgetRun{Share: l.share, child: child, wasm: l.wasm, limit: l.Bytes, evicted: make(chan *Shortage, 1)}
-	return r.evicted, r.Budget.join(r)
-}
-
 // eviction returns the shortage of a run that was killed because its node ran out of memory.
 func (s Share) eviction(used, limit int64) *Shortage {
 	why := "the node ran out of memory for tasks, and killed the program while it used " + FormatBytes(used)

@@ -34,6 +34,7 @@ const (
 	frameSync   = 'S' // it has written syncMark to standard error, which the node reads before the next frame
 	framePeak   = 'M' // the task's peak memory, as eight bytes
 	frameFault  = 'K' // like frameFailed, with a protocol.FailKind and a space before the reason
+	frameKeep   = 'W' // it may be suspended after this task; see subprocess.Worker.Keep
 )
 
 const (
@@ -53,6 +54,7 @@ type Task struct {
 	MaxOutput int64         // in bytes; 0 means no limit
 	Timeout   time.Duration // 0 means no limit
 	Hosted    func(pid int) // see subprocess.Run
+	MayKeep   bool          // the worker may ask to be kept for longer
 
 	// Run sets these.
 	Begun      bool  // a worker has responded, so the task's streams may have been used
@@ -76,6 +78,8 @@ type taskFrame struct {
 	Header
 	Inputs int `json:"inputs"`
 	Slots  int `json:"slots"`
+	// MayKeep allows frameKeep, which a node of an earlier release would take for a fault.
+	MayKeep bool `json:"may_keep,omitempty"`
 }
 
 // session is one attempt to run a task in a worker.
@@ -121,7 +125,7 @@ func (s *session) run(ctx context.Context) error {
 
 // serve sends the task, and handles the worker's frames until the task ends.
 func (s *session) serve() error {
-	header, err := json.Marshal(taskFrame{s.Header, len(s.Inputs), s.slots})
+	header, err := json.Marshal(taskFrame{s.Header, len(s.Inputs), s.slots, s.MayKeep})
 	if err != nil {
 		return fmt.Errorf("encoding a task: %w", err)
 	}
@@ -170,6 +174,9 @@ func (s *session) serve() error {
 func (s *session) optional(kind frame.Kind, size int64, payload io.Reader) error {
 	switch {
 	case kind == frameBegin && size == 0:
+		return nil
+	case kind == frameKeep && size == 0 && s.MayKeep:
+		s.worker.Keep()
 		return nil
 	case kind == frameReopen && size == 4:
 		return s.reopen(payload)
