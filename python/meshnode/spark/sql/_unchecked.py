@@ -164,7 +164,8 @@ def query(spark: Session, tree: Any, reason: str) -> Query:
     for scope in traverse_scope(tree):
         for table in scope.tables:
             if table.name.lower() in spark._views and table.name.lower() not in map(str.lower, scope.cte_sources):
-                views[name := f"_view{len(views)}_"] = spark._views[table.name.lower()].query().named()
+                name = f"_view{len(views)}_"
+                views[name] = spark._views[table.name.lower()].query().named()
                 table.set("alias", table.args.get("alias") or exp.TableAlias(this=table.this.copy()))
                 table.set("this", exp.to_identifier(name))
     for function in tree.find_all(exp.Func):

@@ -33,7 +33,8 @@ def compile_window(scope: Compiler, node: Node) -> Value:
     step = Project(scope.plan, {})
 
     def column(call: str) -> str:
-        step.values[name := new_column()] = f"{call} OVER ({text})"
+        name = new_column()
+        step.values[name] = f"{call} OVER ({text})"
         return name
 
     value = scope.apply(function, Group(column, is_window=True))
