@@ -9,7 +9,9 @@ import io
 import marshal
 import os
 import sys
+import types
 from pathlib import Path
+from typing import Any, NamedTuple
 
 from .._system.machine import writable_cache
 from .._system.streams import replace_file
@@ -18,6 +20,21 @@ _PACKAGE = Path(os.path.abspath(__file__)).parents[1]
 
 # A fixed timestamp makes an archive reproducible with the same Python and zlib, which --memo relies on.
 DATE = (1980, 1, 1, 0, 0, 0)
+
+# The bytecode that the archive has is not checked against its source.
+_HEADER = importlib.util.MAGIC_NUMBER + b"\x01" + bytes(11)
+
+# From version 3 on, marshal's output depends on which objects the process happens to share or to have interned.
+_PLAIN_MARSHAL = 2
+
+# The default level takes twice as long, and saves a tenth of the size.
+_LEVEL = 1
+
+
+class _Source(NamedTuple):
+    name: str  # in the archive
+    path: str
+    content: bytes
 
 
 @functools.cache
@@ -28,18 +45,12 @@ def worker_file() -> str:
         return archive  # this is a worker itself
     sources = _sources()
     digest = hashlib.blake2b(sys.version.encode(), digest_size=12)
-    for name, path in sources:
-        digest.update(name.encode() + _read(path))
+    for source in sources:
+        digest.update(source.name.encode() + source.content)
     target = os.path.join(writable_cache(), f"worker-{digest.hexdigest()}.pyz")
     if not os.path.exists(target):
         replace_file(target, _archive(sources))
     return target
-
-
-def _bytecode(name: str, source: bytes) -> bytes:
-    """Returns a hash-based .pyc file that is not checked against its source."""
-    code = marshal.dumps(compile(source, name, "exec", dont_inherit=True))
-    return importlib.util.MAGIC_NUMBER + b"\x01" + bytes(11) + code
 
 
 def _read(path: str) -> bytes:
@@ -47,18 +58,18 @@ def _read(path: str) -> bytes:
         return file.read()
 
 
-def _sources() -> list[tuple[str, str]]:
+def _sources() -> list[_Source]:
     import cloudpickle  # imported late, since the meshnode command runs parts of this package without it
 
     found = []
     for package in (_PACKAGE, Path(cloudpickle.__file__).parent):
         paths = (f"{parent}/{name}" for parent, _, names in os.walk(package) for name in names if name.endswith(".py"))
         start = len(os.path.join(package.parent, ""))
-        found += [(path[start:], path) for path in sorted(paths, key=lambda path: path.split("/"))]
+        found += [_Source(path[start:], path, _read(path)) for path in sorted(paths, key=lambda path: path.split("/"))]
     return found
 
 
-def _archive(sources: list[tuple[str, str]]) -> bytes:
+def _archive(sources: list[_Source]) -> bytes:
     """Returns the archive. It has bytecode for a fast start, and sources for tracebacks.
 
     It is compressed, because the node reads and hashes it for every pool and job.
@@ -67,11 +78,36 @@ def _archive(sources: list[tuple[str, str]]) -> bytes:
 
     out = io.BytesIO()
     with zipfile.ZipFile(out, "w") as archive:
-        for name, path in sources:
-            data = _read(path)
-            if name == "meshnode/_worker/main.py":  # it must run on any Python, even one without zlib
-                archive.writestr(zipfile.ZipInfo("__main__.py", DATE), data)
+        for source in sources:
+            if source.name == "meshnode/_worker/main.py":  # it must run on any Python, even one without zlib
+                archive.writestr(zipfile.ZipInfo("__main__.py", DATE), source.content)
                 continue
-            archive.writestr(zipfile.ZipInfo(name + "c", DATE), _bytecode(name, data), zipfile.ZIP_DEFLATED)
-            archive.writestr(zipfile.ZipInfo(name, DATE), data, zipfile.ZIP_DEFLATED)
+            for name, data in ((source.name + "c", _HEADER + _marshaled(source)), (source.name, source.content)):
+                archive.writestr(zipfile.ZipInfo(name, DATE), data, zipfile.ZIP_DEFLATED, _LEVEL)
     return out.getvalue()
+
+
+def _marshaled(source: _Source) -> bytes:
+    """Returns a module's code. The bytes are the same whether or not it had been compiled, and wherever that was."""
+    from .._packages import bytecode
+
+    code = bytecode.load(source.path, source.name, source.content) or _compile(source)
+    if sys.version_info < (3, 11):
+        code = _without_sets(code)
+    try:
+        return marshal.dumps(code, _PLAIN_MARSHAL)
+    except ValueError:  # since Python 3.14, a constant can be a slice
+        return marshal.dumps(_compile(source))
+
+
+def _compile(source: _Source) -> types.CodeType:
+    return compile(source.content, source.name, "exec", dont_inherit=True, optimize=0)
+
+
+def _without_sets(constant: Any) -> Any:
+    """Replaces constant sets with tuples, because older Pythons marshal them in the order of their hashes."""
+    if isinstance(constant, types.CodeType):
+        return constant.replace(co_consts=tuple(map(_without_sets, constant.co_consts)))
+    if isinstance(constant, frozenset):
+        return tuple(sorted(constant, key=repr))
+    return constant
