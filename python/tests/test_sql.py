@@ -305,5 +305,39 @@ class TestMesh(QueryTest):
         self.check("FROM 'mesh://out/n.csv'", local=query.format("hive"), ordered=True)
 
 
+class TestKeptWorkers(QueryTest):
+    """Its workers get DuckDB from their nodes' caches."""
+
+    @classmethod
+    def start(cls, stack):
+        flags = [flag for flag in machines.sandboxed() if not flag.startswith("--sandbox-read")]
+        return stack.enter_context(machines.mesh(cls.root, flags))
+
+    def workers(self):
+        """Returns the state of each worker's process, by its ID."""
+        states = {}
+        for process in Path("/proc").glob("[0-9]*"):
+            with contextlib.suppress(OSError):  # it has exited
+                is_ours = os.readlink(process / "cwd").startswith(f"{self.root}/")
+                if is_ours and b"\0worker.pyz\0" in (process / "cmdline").read_bytes():
+                    states[process.name] = (process / "stat").read_text().rpartition(")")[2].split()[0]
+        return states
+
+    def query(self):
+        """Runs a query, and returns the workers once all are suspended."""
+        self.assertEqual(meshnode.sql("SELECT 41 + 1", cpus=1).fetchall(), [(42,)])
+        machines.wait(lambda: set(self.workers().values()) == {"T"}, [])
+        return set(self.workers())
+
+    def test_a_worker_is_suspended_and_does_not_hold_its_packages(self):
+        os.kill(int((self.root / "box2" / "pid").read_text()), 15)  # the queries must go to the same node
+        machines.wait(lambda: self.command("peer", "ls").count("alive") == 2, [])
+        first = self.query()
+        self.assertEqual(self.query(), first)
+
+        self.command("--dir", str(self.root / "box1" / ".meshnode"), "env", "rm", "duckdb")
+        self.assertFalse(self.query() & first)
+
+
 if __name__ == "__main__":
     unittest.main()

@@ -11,6 +11,7 @@ import contextlib
 import errno
 import fcntl
 import os
+import re
 import shutil
 from collections.abc import Iterator
 from typing import Any, Callable, NamedTuple
@@ -27,6 +28,9 @@ _SITE = "site-packages"  # this name makes modules.installed recognize the files
 
 # How often the node may evict an entry before the worker has locked it.
 _ATTEMPTS = 3
+
+# The path of an entry.
+_ENTRY = r".*/pkgs/[0-9a-f]{64}"
 
 
 class Label(NamedTuple):
@@ -104,6 +108,25 @@ class Cache:
             os.set_inheritable(descriptor, True)
 
 
+def unlock_all() -> dict[int, str]:
+    """Lets the node remove the entries that this process uses, while it is idle. Returns the argument of relock.
+
+    It finds the locks in /proc, because that of the interpreter is inherited from an earlier program of the process.
+    """
+    entries = {}
+    for descriptor in map(int, os.listdir("/proc/self/fd")):
+        with contextlib.suppress(FileNotFoundError):  # one was that of the listing
+            if re.fullmatch(_ENTRY, path := os.readlink(f"/proc/self/fd/{descriptor}"), re.DOTALL):
+                fcntl.flock(descriptor, fcntl.LOCK_UN)
+                entries[descriptor] = path
+    return entries
+
+
+def relock(entries: dict[int, str]) -> bool:
+    """Undoes unlock_all, and reports whether all entries are still there. If not, the process must exit."""
+    return all(_hold(descriptor, entry) for descriptor, entry in entries.items())
+
+
 @contextlib.contextmanager
 def explained(what: object, alternative: str) -> Iterator[None]:
     """Raises a MeshError for a failed transfer. Code that tolerates an ImportError would hide one."""
@@ -141,8 +164,16 @@ def _lock(entry: str) -> int | None:
     with contextlib.suppress(FileNotFoundError), contextlib.ExitStack() as unless_locked:
         descriptor = os.open(entry, os.O_RDONLY | os.O_DIRECTORY)
         unless_locked.callback(os.close, descriptor)
-        fcntl.flock(descriptor, fcntl.LOCK_SH)
-        if os.path.samestat(os.fstat(descriptor), os.stat(entry)):
+        if _hold(descriptor, entry):
             unless_locked.pop_all()
             return descriptor
     return None
+
+
+def _hold(descriptor: int, entry: str) -> bool:
+    """Locks an open directory, and reports whether it still is the entry."""
+    fcntl.flock(descriptor, fcntl.LOCK_SH)
+    try:
+        return os.path.samestat(os.fstat(descriptor), os.stat(entry))
+    except FileNotFoundError:
+        return False

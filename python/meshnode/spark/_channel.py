@@ -15,6 +15,7 @@ from .._wire import frames
 from . import _batches
 
 TASK, DATA, READ, OUTPUT, LOG, DONE, LAST, FAILED = b"T", b"D", b"R", b"O", b"L", b"E", b"X", b"F"
+KEEP = b"W"
 
 _INPUT_NUMBER = struct.Struct(">I")
 

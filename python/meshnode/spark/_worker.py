@@ -15,6 +15,7 @@ from collections.abc import Iterable
 from typing import Any, NoReturn
 
 from .._client import api, content
+from .._files import package_cache
 from .._files.contents import Archive
 from .._files.file_return import Sender
 from .._jobs import environment
@@ -53,12 +54,18 @@ class Worker:
         self._lookups = self._loaded.lookups(self._home)
         os.chdir(self._home)
         os.environ["PWD"] = self._home
-        os.environ.update(self._loaded.value()["environment"], MESHNODE_INSIDE="task")  # see docs/reference/pool.md
+        value = self._loaded.value()
+        self._is_shared = not value["context"]  # if so, it runs no code of the user, and later programs can use it
+        os.environ.update(value["environment"], MESHNODE_INSIDE="task")  # see docs/reference/pool.md
         SparkFiles.root = self._home
         sys.path.insert(0, self._home)
 
     def serve(self) -> None:
+        unlocked: dict[int, str] = {}
         while header := self._channel.next_task():
+            if not package_cache.relock(unlocked):
+                os._exit(0)  # the node starts another worker, because this one has not responded
+            unlocked = {}
             before = _memory.resident()
             try:
                 task = self._run(header)
@@ -69,6 +76,9 @@ class Worker:
             # Memory that a task leaves behind would hide the growth of the next one from its gauges.
             bloated = task.spilled or (not self._first and _memory.resident() > before + task.memory // 2)
             self._first = False
+            if self._is_shared and header.get("may_keep") and not bloated:
+                unlocked = package_cache.unlock_all()
+                self._channel.send(_channel.KEEP, b"")
             self._channel.end_task(_channel.LAST if bloated else _channel.DONE)
 
     def _run(self, header: dict[str, Any]) -> taskcontext.TaskContext:
