@@ -21,7 +21,7 @@ const freezePause = time.Millisecond
 type Frozen struct {
 	// signaled holds handles instead of IDs, so that Thaw cannot hit a process that has reused one.
 	signaled map[int]*os.Process
-	// witnesses has one stopped thread of each process. SIGCONT wakes all threads, so one tells of the others.
+	// witnesses has one stopped thread of each process. SIGCONT wakes all threads, so checking one is enough.
 	witnesses map[int]thread
 }
 
@@ -35,19 +35,15 @@ type thread struct {
 // Freeze stops a process and all of its descendants, and returns once none of their threads runs. If that takes longer
 // than timeout, it lets them continue and fails.
 func Freeze(root int, timeout time.Duration) (*Frozen, error) {
-	f := &Frozen{signaled: map[int]*os.Process{}}
-	deadline := time.Now().Add(timeout)
-	below := func() (pids []int) {
-		for _, p := range Descendants(root) {
-			pids = append(pids, p.PID)
-		}
-		return pids
-	}
-	all := func() []int { return append(below(), root) }
-
-	if _, err := Read(root); err != nil {
+	top, err := Read(root)
+	if err != nil {
 		return nil, err
 	}
+	below := func() []Process { return Descendants(root) }
+	all := func() []Process { return append(below(), top) }
+
+	f := &Frozen{signaled: map[int]*os.Process{}}
+	deadline := time.Now().Add(timeout)
 	// The root comes last, because a descendant may wait for it in a system call.
 	if !f.stop(below, deadline) || !f.stop(all, deadline) {
 		f.Thaw()
@@ -58,22 +54,26 @@ func Freeze(root int, timeout time.Duration) (*Frozen, error) {
 
 // stop signals the listed processes until two passes find the same ones, and none has run in between. A single pass
 // could miss a process that was being started.
-func (f *Frozen) stop(list func() []int, deadline time.Time) bool {
+//
+// A process gets its signal only once a parent that precedes it has stopped, because a parent cannot stop during vfork.
+func (f *Frozen) stop(list func() []Process, deadline time.Time) bool {
 	for f.witnesses = nil; time.Now().Before(deadline); time.Sleep(freezePause) {
 		witnesses := map[int]thread{}
-		settled := true
-		for _, pid := range list() {
-			threads := liveThreads(pid)
-			if slices.ContainsFunc(threads, func(t thread) bool { return !t.stopped }) {
-				f.signal(pid)
-				settled = false
-			}
+		running := map[int]bool{}
+		for _, p := range list() {
+			threads := liveThreads(p.PID)
 			if len(threads) > 0 {
-				witnesses[pid] = threads[0]
+				witnesses[p.PID] = threads[0]
+			}
+			if slices.ContainsFunc(threads, func(t thread) bool { return !t.stopped }) {
+				running[p.PID] = true
+			}
+			if running[p.PID] && !running[p.Parent] {
+				f.signal(p.PID)
 			}
 		}
 
-		if settled && f.witnesses != nil && maps.Equal(witnesses, f.witnesses) {
+		if len(running) == 0 && f.witnesses != nil && maps.Equal(witnesses, f.witnesses) {
 			return true
 		}
 		f.witnesses = witnesses

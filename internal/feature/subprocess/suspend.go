@@ -51,7 +51,7 @@ func (s *suspension) attach(child int, claim *resource.Claim) {
 	s.claim = claim
 }
 
-// detach lets the processes continue for good, so that the child can end them.
+// detach lets the processes continue permanently, so that the child can kill them.
 func (s *suspension) detach() {
 	if s == nil {
 		return
