@@ -23,7 +23,9 @@ func (c *Cluster) Command(host int, program string, args ...string) *exec.Cmd {
 		return c.Machines[host].enclose(c.Network.command(host, program, args...), c.cfg.Env)
 	}
 	if host == 0 || len(c.cfg.Private) == 0 {
-		return c.Network.command(host, program, args...)
+		cmd := c.Network.command(host, program, args...)
+		cmd.Env = append(cmd.Environ(), c.cfg.Env...)
+		return cmd
 	}
 	hidden := slices.Clone(c.cfg.Private)
 	if len(c.Members) > 0 {

@@ -72,7 +72,7 @@ type Config struct {
 	Private []string
 	// Emulated makes each host a [Machine]. It needs InNamespaces, and excludes Private.
 	Emulated bool
-	// Env holds further variables for the programs on such machines.
+	// Env holds further variables for the programs on all hosts but bare machines.
 	Env []string
 }
 

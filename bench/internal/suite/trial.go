@@ -113,9 +113,14 @@ func (t *Trial) Binary() string {
 	if t.Bin == "" {
 		return t.Build("meshnode", cluster.Command)
 	}
-	path, err := exec.LookPath(t.Bin)
+	return t.Program(t.Bin)
+}
+
+// Program returns the absolute path of a program that a flag names.
+func (t *Trial) Program(name string) string {
+	path, err := exec.LookPath(name)
 	if err != nil { // it may be in the working directory
-		path = t.Bin
+		path = name
 	}
 	path, err = filepath.Abs(path)
 	t.Must(err)
@@ -134,7 +139,7 @@ func (t *Trial) Build(name, source string) string {
 
 // complete adds the binary, the directory and the log level to the configuration of a mesh.
 func (t *Trial) complete(cfg cluster.Config) cluster.Config {
-	if cfg.Program == nil && cfg.Testnet == nil {
+	if cfg.Bin == "" && cfg.Program == nil && cfg.Testnet == nil {
 		cfg.Bin = t.Binary()
 	}
 	cfg.Dir = cmp.Or(cfg.Dir, t.Dir)

@@ -10,9 +10,12 @@ import (
 var races = []race{
 	{
 		name: "commands", workload: "%d times /bin/true with each", size: 5000,
-		ours:   mesh(script(`seq "$SIZE" | "$MESHNODE" each /bin/true`)),
-		rivals: []entrant{{name: "xargs", run: script(`seq "$SIZE" | xargs -n 1 -P "$WORKERS" /bin/true`), target: 1.5}},
+		ours: mesh(script(`seq "$SIZE" | "$MESHNODE" each /bin/true`)),
+		rivals: []entrant{{name: "xargs", target: 1.5, sandboxTarget: 3.5,
+			run: script(`seq "$SIZE" | xargs -n 1 -P "$WORKERS" /bin/true`)}},
 	},
+	firstPoolRace,
+	laterPoolRace,
 	poolRace("apply", "Python: %d calls of apply, one at a time", 2000, 1.9, 0),
 	poolRace("calls", "Python: map over %d items with chunksize=1", 5000, 2, 0),
 	poolRace("map", "Python: map over %d integers", 1_000_000, 1.3, 0),
@@ -30,7 +33,7 @@ var races = []race{
 		input: inputs.WriteWords, ours: mesh(script(countScript)),
 		rivals: []entrant{
 			{name: "GNU parallel", run: script(parallelCountScript), target: 1.1},
-			duckDB(wordsQuery, 0),
+			duckDB(wordsQuery, asTotals, 0),
 		},
 	},
 	{
@@ -40,15 +43,16 @@ var races = []race{
 		},
 		ours: mesh(script(sortScript)),
 		rivals: []entrant{
-			{name: "GNU sort", run: script(`sort --parallel="$WORKERS" -S 1G "$IN" -o "$OUT"`), target: 0.7},
-			duckDB(sortQuery, 0),
+			{name: "GNU sort", run: script("LC_ALL=C " + gnuSortScript), target: 0.7},
+			{name: "GNU sort in C.UTF-8", run: script(gnuSortScript)},
+			duckDB(sortQuery, asTotals, 0),
 		},
 	},
 	{
 		name: "sum", workload: "job file: sum by key over %d CSV rows with a quoted column", size: 5_000_000,
 		input:  inputs.WriteSales,
 		ours:   mesh(script(`printf %s '` + sumJob + `' >"$IN.yaml" && "$MESHNODE" run "$IN.yaml" --out "$OUT"`)),
-		rivals: []entrant{duckDB(sumQuery, 2)},
+		rivals: []entrant{duckDB(sumQuery, asTotals, 2)},
 	},
 	{
 		name: "files", workload: "put of %d small files, and get at another node", size: 3000, input: inputs.WriteFiles,
@@ -59,8 +63,8 @@ var races = []race{
 	daskDuel.race("groupby", "Dask: mean by key over %d rows of Parquet", 12_000_000, nil),
 	daskDuel.race("median", "Dask: median by key, which shuffles %d rows", 12_000_000, nil),
 	daskDuel.race("join", "Dask: join of %d rows with a quarter as many, and a sum by key", 12_000_000, nil),
-	sqlRace("report", "four aggregates by a key", inputs.ReportQuery),
-	sqlRace("filter", "a filter and a sum", inputs.FilterQuery),
+	reportRace,
+	filterRace,
 }
 
 // spreadRace shows whether a second node speeds up a job on stored data.
@@ -82,8 +86,9 @@ const (
 	countScript = `"$MESHNODE" run --file "$BIN/count" --file "$BIN/reduce" --map exec:./count --reduce exec:./reduce \
 		--in "$IN" --out "$OUT"`
 	parallelCountScript = `parallel --will-cite -j "$WORKERS" --pipepart -a "$IN" --block -1 '"$BIN/count"' |
-		sort --parallel="$WORKERS" -S 1G | "$BIN/reduce" >"$OUT"`
-	sortScript = `"$MESHNODE" sort "$IN" -o "$OUT"`
+		LC_ALL=C sort --parallel="$WORKERS" -S 1G | "$BIN/reduce" >"$OUT"`
+	sortScript    = `"$MESHNODE" sort "$IN" -o "$OUT"`
+	gnuSortScript = `sort --parallel="$WORKERS" -S 1G "$IN" -o "$OUT"`
 )
 
 const sumJob = `stages:
@@ -95,7 +100,7 @@ const sumJob = `stages:
 // poolRace returns a race of process pools. A negative target leaves that rival out.
 func poolRace(name, workload string, size int, multiprocessing, ray float64) race {
 	const program = "bench/rivals/pool_race.py"
-	r := race{name: name, workload: workload, size: size, ours: mesh(python(program, meshName, name))}
+	r := race{name: name, workload: workload, size: size, warm: true, ours: mesh(python(program, meshName, name))}
 	for _, rival := range []entrant{{name: "multiprocessing", target: multiprocessing}, {name: "Ray", target: ray}} {
 		rival.run = python(program, rival.name, name)
 		if rival.target >= 0 {
@@ -123,7 +128,8 @@ var (
 func (d duel) race(name, workload string, size int, input func(string, int, uint64) (inputs.Check, error)) race {
 	program := "bench/rivals/" + d.program
 	return race{
-		name: d.prefix + name, workload: workload, size: size, input: input, ours: mesh(python(program, d.ours, name)),
+		name: d.prefix + name, workload: workload, size: size, input: input, warm: true,
+		ours:   mesh(python(program, d.ours, name)),
 		rivals: []entrant{{name: d.rival, run: python(program, d.theirs, name), target: d.target}},
 	}
 }

@@ -31,7 +31,7 @@ func TestTargetsOfLinks(t *testing.T) {
 		{"1gbit", "mapper", 6, 10, false},
 		{"1Gbit", "mapper", 5.8, 10, true},
 	} {
-		o := options{scale: 1}
+		o := options{scale: 1, modes: modeList{sandbox}}
 		if err := o.link.Set(c.link); err != nil {
 			t.Fatal(err)
 		}
@@ -39,10 +39,36 @@ func TestTargetsOfLinks(t *testing.T) {
 		h := newHeat(&suite.Trial{}, o, all[slices.IndexFunc(all, func(r race) bool { return r.name == c.race })])
 		h.AddOf(meshName, elapsed, "s", c.mesh)
 		h.AddOf(oneNodeName, elapsed, "s", c.one)
-		h.compare(h.entrants()[0])
+		h.compareAll(h.entrants())
 		if missed := suite.Missed(suite.Trials{h.Trial}); (len(missed) == 0) != c.met {
 			t.Errorf("%+v: missed %q", c, missed)
 		}
+	}
+}
+
+func TestEachModeMeetsItsRivals(t *testing.T) {
+	o := options{scale: 1, modes: bothModes, releaseBin: "old"}
+	h := newHeat(&suite.Trial{Case: "commands"}, o, races[0])
+	for name, seconds := range map[string]float64{
+		meshName: 8, "--allow-exec": 4, "release": 16, "release --allow-exec": 5, "xargs": 2,
+	} {
+		h.AddOf(name, elapsed, "s", seconds)
+	}
+	h.compareAll(h.entrants())
+
+	if sandboxed, unconfined := h.Value("release", ratio), h.Value("release --allow-exec", ratio); sandboxed != 0.5 || unconfined != 0.8 {
+		t.Errorf("the ratios to the release are %g and %g, want 0.5 and 0.8", sandboxed, unconfined)
+	}
+	want := []string{"commands: xargs: Ratio: 4, at most 3.5", "commands: xargs: Ratio of --allow-exec: 2, at most 1.5"}
+	if missed := suite.Missed(suite.Trials{h.Trial}); !slices.Equal(missed, want) {
+		t.Errorf("missed %q, want %q", missed, want)
+	}
+}
+
+func TestRivalsGetTheLocaleOfTasks(t *testing.T) {
+	got := withTaskLocale([]string{"LANG=de_DE.UTF-8", "LC_ALL=C", "LC_COLLATE=C", "HOME=/home/a"})
+	if want := []string{"HOME=/home/a", "LANG=C.UTF-8"}; !slices.Equal(got, want) {
+		t.Errorf("the environment is %q, want %q", got, want)
 	}
 }
 
@@ -50,6 +76,19 @@ func TestUsageErrors(t *testing.T) {
 	for _, rate := range []string{"", "20", "0mbit", "-1gbit", "20mb", "99999999999gbit"} {
 		s, _ := newSuite("race", "", 0, 1)
 		suitetest.Usage(t, s, "--link="+rate, 2, "is not a rate")
+	}
+	for flags, want := range map[string]string{
+		"--modes docker":          "is not a mode",
+		"--modes sandbox,sandbox": "twice",
+		"--modes=":                "no mode",
+		"--pause -1s":             "--pause must be at least",
+		"--without Rey":           `no case has a rival "Rey"`,
+		"--without shell":         `no case has a rival "shell"`,
+		"--release-bin old":       "need each other",
+		"--release-bin old --release-source old --cases go-map": "cannot run with --release-bin",
+	} {
+		s, _ := newSuite("race", "", 0, 1)
+		suitetest.Usage(t, s, flags, 2, want)
 	}
 	for _, c := range []struct{ suite, flags, want string }{
 		{"flow", "--cases frob", `unknown case "frob"`},

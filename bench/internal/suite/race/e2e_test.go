@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/meshnode/meshnode/bench/internal/cluster"
 	"github.com/meshnode/meshnode/bench/internal/suite"
@@ -60,6 +61,36 @@ func TestDurableCallsPayForTheirCollection(t *testing.T) {
 	}
 }
 
+func TestPauseFollowsEveryPreparation(t *testing.T) {
+	const pause = 50 * time.Millisecond
+	var steps []string
+	idle := func(name string) entrant {
+		var prepared time.Time
+		prepare := func(*lap) {
+			steps = append(steps, "prepare "+name)
+			prepared = time.Now()
+		}
+		run := func(*lap) float64 {
+			steps = append(steps, "run "+name)
+			return time.Since(prepared).Seconds()
+		}
+		return entrant{name: name, prepare: prepare, run: run}
+	}
+	r := withPause(race{ours: idle(meshName), rivals: []entrant{idle("rival")}})
+	s, o := newSuite("race", "", 0, 1)
+	s.Cases = func() []suite.Case {
+		return []suite.Case{{Name: "idle", Run: func(t *suite.Trial) { newHeat(t, *o, r).run() }}}
+	}
+
+	results := suitetest.JSON[[]suite.Trial](t, s, "--pause "+pause.String())
+	if want := []string{"prepare meshnode", "prepare rival", "run meshnode", "run rival"}; !slices.Equal(steps, want) {
+		t.Errorf("the steps are %q, want %q", steps, want)
+	}
+	if waited := results[0].Value(meshName, elapsed); waited < pause.Seconds() {
+		t.Errorf("the pause took %g s, want at least %s", waited, pause)
+	}
+}
+
 func TestLinkLimitsTheSubmitter(t *testing.T) {
 	needs.Tools(t, "tc")
 	if err := cluster.CheckNamespaces(); err != nil {
@@ -68,7 +99,7 @@ func TestLinkLimitsTheSubmitter(t *testing.T) {
 	t.Chdir("../../../..")
 	const bytesPerSecond = 8e6 / 8
 	s, _ := newSuite("race", "", 0, 1)
-	results := suitetest.JSON[[]suite.Trial](t, s, "--link 8mbit --cases sort --scale 0.1"+suitetest.Bin(t))
+	results := suitetest.JSON[[]suite.Trial](t, s, "--modes allow-exec --link 8mbit --cases sort --scale 0.1"+suitetest.Bin(t))
 	// A final job has copies of its result on other nodes, and the result is as large as the input.
 	got := &results[0]
 	seconds := got.Value(meshName, input) * mib / bytesPerSecond

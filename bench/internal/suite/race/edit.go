@@ -16,7 +16,7 @@ const (
 	editFileBytes = 30_000
 	editDirFiles  = 30
 
-	inProject  = `cd "$IN/project" && export HOME="$IN/home" && unset XDG_CACHE_HOME VIRTUAL_ENV CONDA_PREFIX && `
+	inProject  = `cd "$IN/project" && ` + ownHome + `unset XDG_CACHE_HOME VIRTUAL_ENV CONDA_PREFIX && `
 	editScript = `printf 'export LC_ALL=C\necho %s\ncat d*/* | cksum\n' "$1" >"$IN/project/edit.sh"`
 	// The versions differ in size, because rsync overlooks an edit that keeps both the size and the second.
 	firstVersion, secondVersion = "old", "edited"

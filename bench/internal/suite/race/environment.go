@@ -16,9 +16,12 @@ import (
 // In these races, $IN is all that the user has: the environment in venv, the task in project, and a home
 // directory without caches. The user has run the task once, so the modules that it imports have bytecode.
 const (
+	// ownHome keeps an entrant from finding the caches of an earlier one.
+	ownHome = `export HOME="$IN/home/${OUT##*/}" && mkdir -p "$HOME" && `
+
 	copyEnvironment = `mkdir -p "$IN/venv" "$IN/project" "$IN/home" && cp bench/rivals/first_task.py "$IN/project" &&
 		tar -C "$1" --exclude __pycache__ -cf - . | tar -C "$IN/venv" -xf -`
-	asUser = `cd "$IN/project" && export HOME="$IN/home" VIRTUAL_ENV="$IN/venv" PATH="$IN/venv/bin:$PATH" &&
+	asUser = `cd "$IN/project" && ` + ownHome + `export VIRTUAL_ENV="$IN/venv" PATH="$IN/venv/bin:$PATH" &&
 		unset XDG_CACHE_HOME PYTHONDONTWRITEBYTECODE PYTHONPYCACHEPREFIX && `
 	byEach = `"$MESHNODE" each --python-env active --basefile first_task.py python first_task.py ::: "$SEED"`
 
@@ -30,7 +33,7 @@ const (
 
 var environmentRaces = []race{
 	environmentRace("", "with each --python-env", byEach),
-	inSandbox(environmentRace("-sandbox", "in a sandbox", byEach)),
+	inSandbox(environmentRace("-sandbox", "only in a sandbox", byEach)),
 	environmentRace("-project", "with submit --project",
 		`"$MESHNODE" submit --wait --project -- python first_task.py "$SEED"`),
 	environmentRace("-pool", "as a call of a pool", `python first_task.py "$SEED" pool`),
@@ -46,7 +49,7 @@ func environmentRace(suffix, how, command string) race {
 }
 
 func inSandbox(r race) race {
-	r.bareSandbox = true
+	r.modes = modeList{sandbox}
 	return r
 }
 
@@ -78,7 +81,7 @@ func (l *lap) startBare(nodes int) *cluster.Cluster {
 	}
 	c, _ := l.Start(cluster.Config{
 		Nodes: nodes, Hosts: 2, Slots: l.slots, Dir: l.out + ".hosts", Private: private,
-		Net: cluster.InNamespaces, Link: cluster.Gbit, Sandbox: l.race.bareSandbox,
+		Net: cluster.InNamespaces, Link: cluster.Gbit, Bin: l.binary(), Sandbox: l.entrant.mode == sandbox,
 	})
 	return c
 }

@@ -27,7 +27,7 @@ const (
 	storedSuffix = "-stored"
 	// byWord sorts by the bytes of the key alone, as the mesh does. A plain sort would put a word after
 	// longer words that continue with a byte below tab.
-	byWord = "sort -s -t '\t' -k 1,1"
+	byWord = "LC_ALL=C sort -s -t '\t' -k 1,1"
 )
 
 // flowRivals are the values of --rivals. Dask and Spark need bench/rivals/requirements.txt.
@@ -41,7 +41,7 @@ func flowRaces() (all []race) {
 	}
 	count := entrant{name: shellName, reference: true, run: countHalves}
 	sort := entrant{name: shellName, reference: true,
-		run: script(`sort -s -k1.1,1.10 -S "$MEMORY" --parallel="$CORES" "$IN" >"$OUT"`)}
+		run: script(`LC_ALL=C sort -s -k1.1,1.10 -S "$MEMORY" --parallel="$CORES" "$IN" >"$OUT"`)}
 	parallel := entrant{name: "parallel", optional: true, run: script(
 		`parallel --will-cite -j "$WORKERS" '"$BIN/map" <{}' ::: "$IN"/* | ` + byWord + ` | "$BIN/reduce" >"$OUT"`)}
 	for _, w := range []struct {
@@ -59,6 +59,7 @@ func flowRaces() (all []race) {
 			input: records(40), rivals: []entrant{sort}}, sortSpec},
 	} {
 		w.nodes, w.faults = 4, true
+		w.warm = true
 		whole, stored := w.race, w.race
 		whole.ours = mesh(func(l *lap) float64 { return l.job(w.spec(l, l.in)) })
 		stored.name, stored.workload = w.name+storedSuffix, w.workload+", already in the mesh"

@@ -78,6 +78,9 @@ func formerSuite(name string) *suite.Suite {
 		usage += fmt.Sprintf("  %-17s %s\n", c[0], strings.Join(c[1:], ", "))
 	}
 	s, o := newSuite(name, usage, f.warmup, f.repeats)
+	// The JSON of a former suite has no place for a second mode.
+	o.modes = modeList{allowExec}
+	s.Lookup("modes").DefValue = o.modes.String()
 	s.Document = func(trials suite.Trials, _ []string) any { return f.document(trials) }
 	s.Cases = func() []suite.Case {
 		return slices.DeleteFunc(o.cases(&s.Options), func(c suite.Case) bool { return !slices.Contains(all, c.Name) })
@@ -177,7 +180,7 @@ func sandboxDocument(trials suite.Trials) any {
 	for _, name := range trials.Cases() {
 		results = append(results, object{
 			"case": strings.TrimPrefix(name, "sandbox-"), "aim_ms": aims[name],
-			"allow_exec_ms": 1000 * trials.Of(name).Median(allowExecName, elapsed),
+			"allow_exec_ms": 1000 * trials.Of(name).Median(allowExec.flag(), elapsed),
 			"sandbox_ms":    1000 * trials.Of(name).Median(meshName, elapsed),
 		})
 	}

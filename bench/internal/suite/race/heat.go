@@ -65,6 +65,9 @@ type lap struct {
 	written int64            // bytes that they wrote to disk
 	victim  *cluster.Member  // the node that --kill killed
 
+	prepared time.Time // when the entrant became ready to run
+	launched time.Time // when its latest script started
+
 	writtenElsewhere int64 // bytes that its scripts on the bare host wrote to disk
 }
 
@@ -73,6 +76,9 @@ func newHeat(t *suite.Trial, o options, r race) *heat {
 	if o.link > 0 && !o.scaling {
 		r.nodes = 3
 	}
+	if r.modes != nil {
+		o.modes = r.modes
+	}
 	o.nodes = cmp.Or(o.testnet, o.nodes, r.nodes, 2)
 	h := &heat{Trial: t, options: o, race: r, in: filepath.Join(t.Dir, "in"), seed: rand.Uint64()}
 	h.size = max(1, int(float64(r.size)*o.scale))
@@ -80,13 +86,48 @@ func newHeat(t *suite.Trial, o options, r race) *heat {
 	return h
 }
 
+// ours returns meshnode's entrant in each mode.
+func (h *heat) ours() []entrant {
+	all := h.inModes(h.race.ours)
+	for i := 1; i < len(all); i++ {
+		all[i].name = all[i].mode.flag()
+	}
+	return all
+}
+
+// inModes returns a copy of an entrant for each mode, if it runs a meshnode binary. All but the first have
+// their modes in their names.
+func (h *heat) inModes(e entrant) (all []entrant) {
+	if !e.on.isBinary() {
+		return []entrant{e}
+	}
+	for i, m := range h.modes {
+		variant := e
+		variant.mode = m
+		if i > 0 {
+			variant.name += " " + m.flag()
+		}
+		all = append(all, variant)
+	}
+	return all
+}
+
 // entrants returns the entrants beside meshnode.
 func (h *heat) entrants() []entrant {
 	rivals := slices.DeleteFunc(slices.Clone(h.race.rivals), func(e entrant) bool {
 		notRequested := e.optional && !slices.Contains(suite.Names(h.rivals), e.name)
-		dropped := h.alone || h.scaling || notRequested
+		dropped := h.alone || h.scaling || notRequested || slices.Contains(h.leftOut(), e.name)
 		return dropped && !e.reference
 	})
+	if h.releaseBin != "" {
+		release := h.race.ours
+		release.name = releaseName
+		release.release = true
+		release.target = h.race.releaseTarget
+		release.minRate = 0
+		rivals = slices.Concat(h.inModes(release), rivals)
+	}
+
 	one := h.race.ours
 	one.name, one.nodes = oneNodeName, 1
 	linkKeepsUp := h.link == 0 || h.race.cpuBound && h.link >= cluster.Gbit
@@ -94,10 +135,10 @@ func (h *heat) entrants() []entrant {
 	case h.alone:
 	case h.scaling && linkKeepsUp:
 		one.target = 1 / (scalingEfficiency * float64(h.nodes))
-		return append(rivals, one)
+		return append(rivals, h.inModes(one)...)
 	case h.link > 0:
 		one.target, one.slack = linkTarget, linkSlack
-		return append(rivals, one)
+		return append(rivals, h.inModes(one)...)
 	}
 	return rivals
 }
@@ -112,17 +153,36 @@ func (h *heat) run() {
 	rivals := h.entrants()
 	references := slices.DeleteFunc(slices.Clone(rivals), func(e entrant) bool { return !e.reference })
 	others := slices.DeleteFunc(slices.Clone(rivals), func(e entrant) bool { return e.reference })
-	for i, e := range slices.Concat(references, []entrant{h.race.ours}, others, references) {
-		l := &lap{heat: h, entrant: e, out: filepath.Join(h.Dir, "out"+strconv.Itoa(i))}
-		l.run()
+	h.runLaps(slices.Concat(references, h.ours(), others, references))
+	if first := h.ours()[0]; first.mode != "" {
+		h.Note += fmt.Sprintf("The nodes of %s have %s. ", meshName, first.mode.flag())
 	}
 	if h.bytes > 0 {
 		h.AddOf(meshName, input, "MiB", float64(h.bytes)/mib)
 	}
-	for _, rival := range rivals {
-		h.compare(rival)
-	}
+	h.compareAll(rivals)
 	h.Detail, h.verify, h.want = h, nil, nil // the report needs no answers
+}
+
+// runLaps runs the entrants in turn. In a race with a pause, all prepare first, so that their pauses overlap.
+func (h *heat) runLaps(entrants []entrant) {
+	var waiting []*lap
+	for i, e := range entrants {
+		l := &lap{heat: h, entrant: e, out: filepath.Join(h.Dir, "out"+strconv.Itoa(i))}
+		if !l.isInstalled() {
+			continue
+		}
+		l.prepare()
+		if h.race.paused {
+			waiting = append(waiting, l)
+		} else {
+			l.run()
+		}
+	}
+	for _, l := range waiting {
+		h.Sleep(time.Until(l.prepared.Add(h.pause)))
+		l.run()
+	}
 }
 
 // writeInput writes the race's input, if it has one, and sets the check of the answers.
@@ -141,20 +201,49 @@ func (h *heat) writeInput() {
 	h.Must(err)
 }
 
-// compare records meshnode's time relative to a rival's, with the rival's target.
-func (h *heat) compare(rival entrant) {
-	ours, theirs := h.Value(meshName, elapsed), h.Value(rival.name, elapsed)
+// compareAll compares each mode of meshnode with the rivals. A rival that has a mode meets only that one.
+func (h *heat) compareAll(rivals []entrant) {
+	modes := h.ours()
+	for _, ours := range modes {
+		for _, rival := range rivals {
+			if rival.mode == "" || rival.mode == ours.mode {
+				h.compare(ours, rival)
+			}
+		}
+	}
+	if h.race.sandboxCost > 0 {
+		unconfined := modes[1]
+		unconfined.slack = h.race.sandboxCost
+		h.compare(modes[0], unconfined)
+	}
+}
+
+// compare records the time of one of meshnode's entrants relative to a rival's, with the rival's target.
+func (h *heat) compare(e, rival entrant) {
+	ours, theirs := h.Value(e.name, elapsed), h.Value(rival.name, elapsed)
 	if math.IsNaN(theirs) {
 		return
 	}
-	if f := h.AddOf(rival.name, ratio, "", ours/theirs); rival.slack == 0 {
-		f.Limit(rival.target)
-	} else {
-		h.AddOf(rival.name, "Difference", "s", ours-theirs)
-		h.AddOf(rival.name, "Excess", "s", ours-max(rival.target*theirs, theirs+rival.slack)).AtMost(0)
+	meetsAllModes := rival.mode == ""
+	add := func(name, unit string, value float64) *suite.Figure {
+		if meetsAllModes && e.name != meshName {
+			name += " of " + e.name
+		}
+		return h.AddOf(rival.name, name, unit, value)
 	}
-	if part := h.Value(meshName, held); !math.IsNaN(part) {
-		h.AddOf(rival.name, heldRatio, "", part/theirs)
+	target := rival.target
+	if meetsAllModes && e.mode == sandbox {
+		target = rival.sandboxTarget
+	}
+
+	if f := add(ratio, "", ours/theirs); rival.slack == 0 {
+		f.Limit(target)
+	} else {
+		add("Difference", "s", ours-theirs)
+		add("Excess", "s", ours-max(target*theirs, theirs+rival.slack)).AtMost(0)
+	}
+	if part := h.Value(e.name, held); !math.IsNaN(part) {
+		add(heldRatio, "", part/theirs)
 	}
 }
 
@@ -163,20 +252,31 @@ func (l *lap) add(name, unit string, value float64) *suite.Figure {
 	return l.AddOf(l.entrant.name, name, unit, value)
 }
 
-// run runs the entrant, records its figures and checks its answer.
-func (l *lap) run() {
+// isInstalled runs the entrant's setup, and notes if that fails.
+func (l *lap) isInstalled() bool {
 	e := l.entrant
 	if e.setup != "" && l.command(e.setup).Run() != nil {
 		l.absent = append(l.absent, e.name)
 		l.Note += e.name + " is not installed. "
-		return
+		return false
 	}
+	return true
+}
+
+// prepare does what comes before the clock starts.
+func (l *lap) prepare() {
+	l.mesh = l.startMesh()
+	if l.entrant.prepare != nil {
+		l.entrant.prepare(l)
+	}
+	l.prepared = time.Now()
+}
+
+// run runs the entrant, records its figures and checks its answer.
+func (l *lap) run() {
+	e := l.entrant
 	if e.keeps != "" {
 		l.Note += fmt.Sprintf("After a crash, %s keeps %s. ", e.name, e.keeps)
-	}
-	l.mesh = l.startMesh()
-	if e.prepare != nil {
-		e.prepare(l)
 	}
 	runtime.GC()   // the previous entrant's garbage must not slow this one,
 	syscall.Sync() // and neither must its writes
@@ -207,7 +307,12 @@ func (l *lap) nodeCount() int { return cmp.Or(l.entrant.nodes, l.nodes) }
 // startMesh returns the entrant's mesh, which lasts for all trials of the race unless it is bare or
 // the lap's own.
 func (l *lap) startMesh() *cluster.Cluster {
-	cfg := cluster.Config{Nodes: l.nodeCount(), Slots: l.slots, Pinned: l.scaling, Sandbox: l.entrant.on == sandboxed}
+	cfg := cluster.Config{Nodes: l.nodeCount(), Slots: l.slots, Pinned: l.scaling}
+	if l.entrant.on == binary {
+		cfg.Bin = l.binary()
+		cfg.Sandbox = l.entrant.mode == sandbox
+		cfg.Env = l.pythonEnv()
+	}
 	switch {
 	case l.entrant.on == noMesh:
 		return nil
@@ -226,6 +331,8 @@ func (l *lap) startMesh() *cluster.Cluster {
 		cfg.Flags = []string{"--task-memory", l.taskMemory}
 	}
 	if l.entrant.ownMesh {
+		cfg.Dir = l.out + ".nodes"
+		l.Must(os.Mkdir(cfg.Dir, 0o700))
 		c, _ := l.Start(cfg)
 		return c
 	}

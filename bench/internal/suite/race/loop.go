@@ -44,6 +44,7 @@ const (
 var loopRaces = []race{
 	{
 		name: "loop-pagerank", workload: "Go: ten rounds of PageRank on %d pages", size: 500_000, nodes: 4, faults: true,
+		warm:  true,
 		input: inputs.Stream(func(w io.Writer, pages int, _ uint64) error { return rank.WriteLinks(w, pages, loopSeed) }),
 		ours:  loop(rankOnMesh, func(want float64) float64 { return rank.Tolerance * want }),
 		rivals: sequential(func(in io.Reader) (vector, error) {
@@ -52,6 +53,7 @@ var loopRaces = []race{
 	},
 	{
 		name: "loop-kmeans", workload: "Go: five rounds of k-means on %d points", size: 3_000_000, nodes: 4, faults: true,
+		warm: true,
 		input: inputs.Stream(func(w io.Writer, points int, _ uint64) error {
 			return kmeans.WritePoints(w, points, dimensions, clusters, loopSeed)
 		}),

@@ -9,7 +9,6 @@ import (
 )
 
 const (
-	allowExecName = "--allow-exec"
 	// Seconds that the sandbox may add. That of a call is about the noise between trials.
 	sandboxCommandCost = 0.005
 	sandboxCallCost    = 0.00005
@@ -20,18 +19,24 @@ const (
 
 // partRaces measure one part of meshnode against a fixed target, or against meshnode without it.
 var partRaces = []race{
-	{name: "go-apply", workload: "Go: %d pool calls, one at a time", size: 2000, nodes: 3, ours: goPool(goApply, 0)},
-	{name: "go-async", workload: "Go: %d concurrent pool calls", size: 100_000, nodes: 3, ours: goPool(goAsync, 20_000)},
-	{name: "go-map", workload: "Go: map over %d integers", size: goMapItems, nodes: 3, ours: goPool(goMap, 0)},
+	{name: "go-apply", workload: "Go: %d pool calls, one at a time", size: 2000, nodes: 3, warm: true,
+		ours: goPool(goApply, 0)},
+	{name: "go-async", workload: "Go: %d concurrent pool calls", size: 100_000, nodes: 3, warm: true,
+		ours: goPool(goAsync, 20_000)},
+	{name: "go-map", workload: "Go: map over %d integers", size: goMapItems, nodes: 3, warm: true,
+		ours: goPool(goMap, 0)},
 	{
-		name: "durable", workload: "Python: a durable job that squares %d integers", size: 100_000, nodes: 3,
+		name: "durable", workload: "Python: a durable job that squares %d integers", size: 100_000, nodes: 3, warm: true,
 		ours: entrant{name: meshName, on: binary, run: python("-c", durableProgram), minRate: 2000},
 	},
-	sandboxRace("command", "the mean of %d commands of each", 1000, sandboxCommandCost, func(l *lap) float64 {
-		const echo = `seq "$SIZE" >"$IN" && "$MESHNODE" each -k echo <"$IN" >"$OUT" && cmp "$IN" "$OUT" >&2`
-		return script(echo)(l) / float64(l.size)
-	}),
-	sandboxRace("call", "the median of %d calls of Pool.apply", 5000, sandboxCallCost, python("-c", callProgram)),
+	{
+		name: "sandbox-command", workload: "always in both modes: the mean of %d commands of each", size: 1000, nodes: 1,
+		ours: mesh(meanCommand), modes: bothModes, sandboxCost: sandboxCommandCost,
+	},
+	{
+		name: "sandbox-call", workload: "always in both modes: the median of %d calls of Pool.apply", size: 5000, nodes: 1,
+		warm: true, ours: mesh(python("-c", callProgram)), modes: bothModes, sandboxCost: sandboxCallCost,
+	},
 }
 
 const durableProgram = `
@@ -55,12 +60,10 @@ with meshnode.Pool(1) as pool:
 print(statistics.median(times))
 `
 
-func sandboxRace(name, workload string, size int, cost float64, run func(*lap) float64) race {
-	return race{
-		name: "sandbox-" + name, workload: "with --sandbox and without: " + workload, size: size, nodes: 1,
-		ours:   entrant{name: meshName, on: sandboxed, run: run},
-		rivals: []entrant{{name: allowExecName, on: binary, run: run, slack: cost}},
-	}
+// meanCommand returns the seconds that each takes for a command.
+func meanCommand(l *lap) float64 {
+	const echo = `seq "$SIZE" >"$IN" && "$MESHNODE" each -k echo <"$IN" >"$OUT" && cmp "$IN" "$OUT" >&2`
+	return script(echo)(l) / float64(l.size)
 }
 
 func identity(_ context.Context, n int) (int, error) { return n, nil }

@@ -40,7 +40,7 @@ var durableIdentity = call.Define("identity@1", identity)
 
 // queueRace compares durable calls with job queues on a database.
 var queueRace = race{
-	name: "go-durable", workload: "Go: %d durable calls, each submitted by itself", size: 10_000, nodes: 3,
+	name: "go-durable", workload: "Go: %d durable calls, each submitted by itself", size: 10_000, nodes: 3, warm: true,
 	ours: entrant{
 		name: meshName, on: thisProgram, ownMesh: true, run: durableCalls(runCalls),
 		keeps: "all that it has accepted, on three disks",
@@ -59,7 +59,7 @@ var queueRace = race{
 
 // bulkQueueRace compares SubmitAll with River's bulk insert.
 var bulkQueueRace = race{
-	name: "go-durable-all", workload: "Go: %d durable calls, all submitted at once", size: 100_000, nodes: 3,
+	name: "go-durable-all", workload: "Go: %d durable calls, all submitted at once", size: 100_000, nodes: 3, warm: true,
 	ours: entrant{
 		name: meshName, on: thisProgram, ownMesh: true, run: durableCalls(runAll),
 		keeps: "all that it has accepted, on three disks",

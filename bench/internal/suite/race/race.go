@@ -28,16 +28,24 @@ Usage:
   go run ./bench race [flags]
 
 Run it from the repository root. --python must have the packages in bench/rivals/race.txt.
-Every trial writes its own input, and every answer is checked. The start of the mesh is not
-timed, nor that of a Python program, except on both sides of the sql and environment cases.
-The cases after sql-filter run only if --cases names them.
+Every trial writes its own input, and every answer is checked. The cases after sql-filter run
+only if --cases names them.
+
+The nodes are running before the clock starts. A case that is marked [cold] times both sides
+from the start of their commands. One that is marked [warm] leaves out the start of both sides'
+programs. Rivals get the locale of a task, C.UTF-8, but sort by bytes where meshnode does.
+
+A case on the meshnode binary runs in each of --modes. The row "meshnode" has the first mode,
+and the row of the second is named after its flag. The nodes have the directory of --python on
+their PATH, which opens it to the sandbox. A sandboxed command takes longer if --dir is in /tmp.
 
 Columns:
   Time     seconds until the command returns with its result on disk
-  Ratio    meshnode's time divided by this rival's in the same trial
+  Ratio    meshnode's time divided by this rival's in the same trial; one column for each mode
   Excess   seconds by which meshnode exceeds the time that this rival's target allows
   Held     the part of Time from the job's commit until its result is known
-  Query    in the sql cases, the part of DuckDB's Time after its start-up
+  Query    the part of DuckDB's Time after its start-up
+  Exit     in first-pool and later-pool, seconds until the program has also exited
   Calls    in the go-durable cases, the part of Time until all calls have run
   Archive  there, the part that is the nodes' CPU time in the next 7 s, while they archive jobs
   Collect  there, the part for collecting garbage; for River, a vacuum and a checkpoint
@@ -63,8 +71,10 @@ type options struct {
 	sizes                                        map[string]*int // by race, in place of its own
 	scale                                        float64
 	link                                         cluster.Rate
-	rivals                                       string
-	churn                                        time.Duration
+	rivals, without                              string
+	modes                                        modeList
+	releaseBin, releaseSource                    string
+	churn, pause                                 time.Duration
 	scaling, alone, kill, combine                bool
 }
 
@@ -92,10 +102,16 @@ func newSuite(name, usage string, warmup, repeats int) (*suite.Suite, *options) 
 	s.StringVar(&o.python, "python", "python3", "the Python interpreter")
 	s.StringVar(&o.venv, "venv", "", "`directory` of the virtual environment that the environment cases send")
 	s.StringVar(&o.source, "source", "python", "`directory` of the meshnode package; empty for the installed one")
+	o.modes = defaultModes()
+	s.Var(&o.modes, "modes", "`flags` with which the nodes run commands: sandbox, allow-exec, or both")
+	s.StringVar(&o.releaseBin, "release-bin", "", "`binary` of an earlier release, which then is a rival in each mode")
+	s.StringVar(&o.releaseSource, "release-source", "", "`directory` of that release's meshnode package")
+	s.Time(&o.pause, "pause", sqlPause, 0, "`time` between the two queries of the sql cases with a pause")
 	s.StringVar(&o.taskMemory, "task-memory", "", "the --task-memory of each node")
 	s.Var(&o.link, "link", "put the submitter behind a link of this `rate`, such as 20mbit or 1gbit")
 	s.BoolVar(&o.scaling, "scaling", false, "pin each node to its own core, and race one such node (needs taskset)")
 	s.BoolVar(&o.alone, "alone", false, "run no rivals, except those that compute the expected answer")
+	s.StringVar(&o.without, "without", "", "comma-separated `rivals` to leave out, such as Ray")
 	s.BoolVar(&o.kill, "kill", false, "kill a node when 40 % of the tasks are done, in the flow- and loop- cases")
 	s.StringVar(&o.rivals, "rivals", "", "further `rivals` of the flow- cases: "+strings.Join(flowRivals, ", "))
 	s.Count(&o.copies, "copies", 0, 0, suite.Unlimited, "copies of inputs and results in the flow- cases (default 3)")
@@ -114,7 +130,14 @@ func (o *options) validate() error {
 			return fmt.Errorf("unknown rival %q; the rivals are %s", name, strings.Join(flowRivals, ", "))
 		}
 	}
+	for _, name := range o.leftOut() {
+		if !slices.ContainsFunc(allRaces(), func(r race) bool { return r.canLeaveOut(name) }) {
+			return fmt.Errorf("--without: no case has a rival %q that can be left out", name)
+		}
+	}
 	switch {
+	case (o.releaseBin == "") != (o.releaseSource == ""):
+		return errors.New("--release-bin and --release-source need each other")
 	case !(o.scale > 0):
 		return errors.New("--scale must be positive")
 	case o.scaling && o.alone:
@@ -127,13 +150,18 @@ func (o *options) validate() error {
 	return nil
 }
 
+// leftOut returns the names in --without, which may contain spaces.
+func (o *options) leftOut() []string {
+	return strings.FieldsFunc(o.without, func(r rune) bool { return r == ',' })
+}
+
 // canLoseProcess reports whether the nodes are processes, and a majority of them outlives one.
 func (o *options) canLoseProcess() bool {
 	return o.testnet <= 0 && o.nodes != 1 && o.nodes != 2
 }
 
 func allRaces() []race {
-	return slices.Concat(races, flowRaces(), loopRaces, partRaces, transferRaces(), []race{spreadRace, spreadSQLRace},
+	return slices.Concat(races, pausedSQLRaces, flowRaces(), loopRaces, partRaces, transferRaces(), []race{spreadRace, spreadSQLRace},
 		environmentRaces, []race{editRace, queueRace, bulkQueueRace})
 }
 
@@ -147,10 +175,7 @@ func (o *options) cases(common *suite.Options) (cases []suite.Case) {
 		if size := o.sizes[r.name]; size != nil {
 			r.size = *size
 		}
-		c := suite.Case{Name: r.name, About: fmt.Sprintf(r.workload, r.size), Optional: i >= len(races)}
-		if r.nodes > 0 {
-			c.About += fmt.Sprintf(" (--nodes %d)", r.nodes)
-		}
+		c := suite.Case{Name: r.name, About: r.about(), Optional: i >= len(races)}
 		c.Unfit = func() error { return o.unfit(r, common.Bin) }
 		c.Run = func(t *suite.Trial) { newHeat(t, *o, r).run() }
 		cases = append(cases, c)
@@ -171,6 +196,8 @@ func (o *options) unfit(r race, bin string) error {
 		return errors.New("cannot run with --testnet")
 	case bin != "" && on == thisProgram:
 		return errors.New("cannot run with --bin, because its tasks are Go functions")
+	case o.releaseBin != "" && !on.isBinary():
+		return errors.New("cannot run with --release-bin, because it does not use the meshnode binary")
 	case r.needsVenv:
 		return o.checkVenv()
 	}

@@ -2,7 +2,9 @@ package race
 
 import (
 	"fmt"
+	"os"
 	"strconv"
+	"time"
 
 	"github.com/meshnode/meshnode/bench/internal/inputs"
 )
@@ -23,7 +25,18 @@ const (
 	asParquet = `FORMAT parquet`
 )
 
-const sqlTarget = 1.8
+const (
+	sqlTarget = 1.8
+	// sqlPause is a user's time for thought. It exceeds the 30 s for which a node keeps any idle worker.
+	sqlPause = 33 * time.Second
+)
+
+var (
+	reportRace = sqlRace("report", "four aggregates by a key", inputs.ReportQuery, inputs.FilterQuery)
+	filterRace = sqlRace("filter", "a filter and a sum", inputs.FilterQuery, inputs.ReportQuery)
+
+	pausedSQLRaces = []race{withPause(reportRace), withPause(filterRace)}
+)
 
 // spreadSQLRace shows whether a second node speeds up a query.
 var spreadSQLRace = race{
@@ -31,11 +44,27 @@ var spreadSQLRace = race{
 	size: 100_000_000, cpuBound: true, generate: orders(inputs.ReportQuery), ours: meshSQL(inputs.ReportQuery, "--spread --copies 1"),
 }
 
-func sqlRace(name, workload, query string) race {
-	return race{
-		name: "sql-" + name, workload: "SQL: " + workload + " over %d rows of stored Parquet", size: 40_000_000,
-		generate: orders(query), ours: meshSQL(query, ""), rivals: []entrant{duckDBCommand(query)},
+// sqlRace times a user's second query on a table. The earlier one has started the nodes' workers.
+func sqlRace(name, workload, query, earlier string) race {
+	ours := meshSQL(query, "")
+	put := ours.prepare
+	ours.prepare = func(l *lap) {
+		put(l)
+		l.query(earlier)
+		l.awaitJobs(l.submitter())
+		l.Must(os.Remove(l.out))
 	}
+	return race{
+		name: "sql-" + name, workload: "SQL: " + workload + " over %d rows of stored Parquet, after another query",
+		size: 40_000_000, generate: orders(query), ours: ours, rivals: []entrant{duckDB(query, asCSV, sqlTarget)},
+	}
+}
+
+func withPause(r race) race {
+	r.name += "-pause"
+	r.workload += " and --pause"
+	r.paused = true
+	return r
 }
 
 // orders returns a generator of the table, whose check wants DuckDB's answer to a query.
@@ -51,27 +80,22 @@ func orders(query string) func(*lap) inputs.Check {
 
 // meshSQL returns the entrant that queries the input, which it first stores with the given flags of put.
 func meshSQL(query, putFlags string) entrant {
-	e := mesh(func(l *lap) float64 {
-		table := inputs.SQLString(fmt.Sprintf("mesh://%d", l.seed))
-		_, seconds := l.shell(`exec "$MESHNODE" sql --format csv -o "$OUT" "$1"`, fmt.Sprintf(query, table))
-		return seconds
-	})
+	e := mesh(func(l *lap) float64 { return l.query(query) })
 	e.prepare = store(putFlags)
 	return e
 }
 
-// duckDB returns the rival of a dataflow. Its time leaves out the start of Python, which a dataflow does not need.
-func duckDB(query string, target float64) entrant {
-	return entrant{name: "DuckDB", target: target, run: func(l *lap) float64 {
-		_, statement := l.copyTo(l.out, fmt.Sprintf(query, inputs.SQLString(l.in)), asTotals)
-		return statement
-	}}
+// query runs "meshnode sql" on the stored input, and returns its seconds.
+func (l *lap) query(query string) float64 {
+	table := inputs.SQLString(fmt.Sprintf("mesh://%d", l.seed))
+	_, seconds := l.shell(`exec "$MESHNODE" sql --format csv -o "$OUT" "$1"`, fmt.Sprintf(query, table))
+	return seconds
 }
 
-// duckDBCommand returns the rival of "meshnode sql". Both are timed with the start of Python.
-func duckDBCommand(query string) entrant {
-	return entrant{name: "DuckDB", target: sqlTarget, run: func(l *lap) float64 {
-		whole, statement := l.copyTo(l.out, fmt.Sprintf(query, inputs.SQLString(l.in)), asCSV)
+// duckDB returns the rival of a meshnode command. Both are timed with the start of their processes.
+func duckDB(query, options string, target float64) entrant {
+	return entrant{name: "DuckDB", target: target, run: func(l *lap) float64 {
+		whole, statement := l.copyTo(l.out, fmt.Sprintf(query, inputs.SQLString(l.in)), options)
 		l.add("Query", "s", statement)
 		return whole
 	}}

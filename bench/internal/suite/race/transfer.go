@@ -56,11 +56,11 @@ const (
 func transferRaces() []race {
 	all := []race{
 		{
-			name: "move-one", workload: "%d bytes from one store to another", size: 1 << 30,
+			name: "move-one", workload: "%d bytes from one store to another", size: 1 << 30, warm: true,
 			ours: entrant{name: meshName, run: transfer(byExchange), nodes: 1}, rivals: exchangeRivals,
 		},
 		{
-			name: "move-many", workload: "%d bytes to several stores at once", size: 1 << 30, nodes: 8,
+			name: "move-many", workload: "%d bytes to several stores at once", size: 1 << 30, nodes: 8, warm: true,
 			ours:   entrant{name: meshName, run: transfer(byExchange)},
 			rivals: []entrant{{name: oneReceiverName, run: transfer(byExchange), nodes: 1, target: fanOutTarget}},
 		},
@@ -88,11 +88,8 @@ func addAndCat(l *lap) float64 {
 }
 
 func addAndGet(l *lap) float64 {
-	began := time.Now()
-	added, err := l.submitter().Client.Add(l.Context(), l.in, nil)
-	put := time.Since(began).Seconds()
-	l.Must(err)
-	get := timed(func() { l.Must(l.mesh.Members[1].Client.Get(l.Context(), added.CID, l.out, nil)) })
+	id, put := l.shell(`exec "$MESHNODE" add "$IN"`)
+	_, get := l.shell(`exec "$MESHNODE" --dir "$OTHER_DIR" get "$1" -o "$OUT"`, id)
 	return l.add("Put", "s", put).Value + l.add("Get", "s", get).Value
 }
 
