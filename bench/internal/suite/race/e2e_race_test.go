@@ -56,7 +56,8 @@ func TestEachModeMeetsItsRivals(t *testing.T) {
 	}
 	h.compareAll(h.entrants())
 
-	if sandboxed, unconfined := h.Value("release", ratio), h.Value("release --allow-exec", ratio); sandboxed != 0.5 || unconfined != 0.8 {
+	sandboxed, unconfined := h.Value("release", ratio), h.Value("release --allow-exec", ratio)
+	if sandboxed != 0.5 || unconfined != 0.8 {
 		t.Errorf("the ratios to the release are %g and %g, want 0.5 and 0.8", sandboxed, unconfined)
 	}
 	want := []string{"commands: xargs: Ratio: 4, at most 3.5", "commands: xargs: Ratio of --allow-exec: 2, at most 1.5"}

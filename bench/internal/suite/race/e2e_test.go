@@ -99,7 +99,8 @@ func TestLinkLimitsTheSubmitter(t *testing.T) {
 	t.Chdir("../../../..")
 	const bytesPerSecond = 8e6 / 8
 	s, _ := newSuite("race", "", 0, 1)
-	results := suitetest.JSON[[]suite.Trial](t, s, "--modes allow-exec --link 8mbit --cases sort --scale 0.1"+suitetest.Bin(t))
+	const flags = "--modes allow-exec --link 8mbit --cases sort --scale 0.1"
+	results := suitetest.JSON[[]suite.Trial](t, s, flags+suitetest.Bin(t))
 	// A final job has copies of its result on other nodes, and the result is as large as the input.
 	got := &results[0]
 	seconds := got.Value(meshName, input) * mib / bytesPerSecond

@@ -116,7 +116,8 @@ func (h *heat) inModes(e entrant) (all []entrant) {
 func (h *heat) entrants() []entrant {
 	rivals := slices.DeleteFunc(slices.Clone(h.race.rivals), func(e entrant) bool {
 		notRequested := e.optional && !slices.Contains(suite.Names(h.rivals), e.name)
-		dropped := h.alone || h.scaling || notRequested || slices.Contains(h.leftOut(), e.name)
+		unwanted := notRequested || slices.Contains(h.leftOut(), e.name)
+		dropped := h.alone || h.scaling || unwanted
 		return dropped && !e.reference
 	})
 	if h.releaseBin != "" {

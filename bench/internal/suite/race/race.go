@@ -161,8 +161,8 @@ func (o *options) canLoseProcess() bool {
 }
 
 func allRaces() []race {
-	return slices.Concat(races, pausedSQLRaces, flowRaces(), loopRaces, partRaces, transferRaces(), []race{spreadRace, spreadSQLRace},
-		environmentRaces, []race{editRace, queueRace, bulkQueueRace})
+	return slices.Concat(races, pausedSQLRaces, flowRaces(), loopRaces, partRaces, transferRaces(),
+		[]race{spreadRace, spreadSQLRace}, environmentRaces, []race{editRace, queueRace, bulkQueueRace})
 }
 
 // cases returns the races as cases of the harness.
