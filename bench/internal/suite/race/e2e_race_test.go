@@ -67,8 +67,8 @@ func TestEachModeMeetsItsRivals(t *testing.T) {
 }
 
 func TestRivalsGetTheLocaleOfTasks(t *testing.T) {
-	got := withTaskLocale([]string{"LANG=de_DE.UTF-8", "LC_ALL=C", "LC_COLLATE=C", "HOME=/home/a"})
-	if want := []string{"HOME=/home/a", "LANG=C.UTF-8"}; !slices.Equal(got, want) {
+	got := withTaskLocale([]string{"LANG=de_DE.UTF-8", "LC_ALL=C", "LC_COLLATE=C", "TZ=UTC"})
+	if want := []string{"TZ=UTC", "LANG=C.UTF-8"}; !slices.Equal(got, want) {
 		t.Errorf("the environment is %q, want %q", got, want)
 	}
 }
