@@ -12,6 +12,7 @@ import (
 	"mvdan.cc/sh/v3/syntax"
 
 	"github.com/meshnode/meshnode/internal/core/task/shellcmd"
+	"github.com/meshnode/meshnode/internal/feature/sandbox/pathset"
 )
 
 // Starting sh costs as much as starting a short program. Like make, a child therefore starts a
@@ -52,10 +53,13 @@ func (t *task) sandboxAllowsDirect(what *shell) bool {
 		return true
 	}
 	path, _ := shellcmd.LookupEnv(what.env, "PATH")
-	return p.Layers.Namespaces && !p.Image && path == p.Path && what.dir == t.Dir
+	isWritable := func(dir string) bool { return pathset.WithinAny(filepath.Clean(dir), p.Write) }
+	choosesPaths := what.dir != t.Dir || path != p.Path || slices.ContainsFunc(filepath.SplitList(path), isWritable)
+	return p.Layers.Namespaces && !p.Image && !choosesPaths
 }
 
-// findProgram returns the first file of that name in the PATH of env, or "" if the shell must search.
+// findProgram returns the first entry of that name in the PATH of env, or "" if the shell must search. It does not
+// follow a link, whose target a confined command may have chosen. An entry that is no program fails to start.
 func findProgram(name string, env []string) string {
 	if strings.Contains(name, "/") {
 		return name
@@ -66,7 +70,7 @@ func findProgram(name string, env []string) string {
 			return ""
 		}
 		file := dir + "/" + name // not cleaned, because a script sees it as $0
-		if info, err := os.Stat(file); err == nil && info.Mode().IsRegular() {
+		if _, err := os.Lstat(file); err == nil {
 			return file
 		}
 	}

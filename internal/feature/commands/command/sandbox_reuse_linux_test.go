@@ -133,8 +133,40 @@ func TestSandboxDirectMatchesShell(t *testing.T) {
 		}
 
 		parent := shellcmd.Command{Command: "grep PPid /proc/self/status"}
-		if got := c.outcomes(t, setup, parent)[0].out; c.policy.Layers.Namespaces && got != "PPid:\t1\n" {
+		if got := c.outcomes(t, setup, parent)[0].out; c.policy.Layers.Namespaces && got != childOfHelper {
 			t.Errorf("a program has the parent %q, which is not the helper", got)
 		}
 	})
+}
+
+// childOfHelper is the line of /proc/self/status that shows a start without the shell, in a sandbox with namespaces.
+const childOfHelper = "PPid:\t1\n"
+
+// TestSandboxStartRevealsNoClosedPath lets a job direct the helper's search for a program at a closed path.
+func TestSandboxStartRevealsNoClosedPath(t *testing.T) {
+	c := newConfinedPool(t, "WSL")
+	closed, linking := t.TempDir(), t.TempDir()
+	must(0, os.Symlink(closed, filepath.Join(c.shared, "bin")))
+	must(0, os.Symlink(filepath.Join(c.shared, "bin", "grep"), filepath.Join(linking, "grep")))
+	skipsShell := func(nodePath string, env ...string) bool {
+		policy := c.policy.Clone()
+		policy.Path = nodePath + policy.Path
+		e := shellcmd.Command{Command: "grep PPid /proc/self/status", Env: env}
+		return c.outcomes(t, Setup{Sandbox: policy}, e)[0].out == childOfHelper
+	}
+	observe := func() map[string]bool {
+		return map[string]bool{
+			"the job's PATH":            skipsShell("", "PATH="+closed+":"+c.policy.Path),
+			"a writable directory":      skipsShell(c.shared + "/bin:"),
+			"a link to a writable path": skipsShell(linking + ":"),
+		}
+	}
+
+	before := observe()
+	must(0, os.WriteFile(filepath.Join(closed, "grep"), nil, 0o700))
+	for way, after := range observe() {
+		if after != before[way] {
+			t.Errorf("through %s, a closed file decides whether a command skips the shell", way)
+		}
+	}
 }
