@@ -10,9 +10,9 @@ import (
 	"github.com/meshnode/meshnode/internal/testkit/needs"
 )
 
-// inventory prints what a command can find of an earlier one. A time matters only if it is the one that litter sets.
+// inventory prints what a command can find of an earlier one. A time matters only if it is one that litter sets.
 const inventory = `exec 2>&1
-	find . "$HOME" "$TMPDIR" /dev/shm/$NAME -printf '%f %y %m %TY %AY\n' | sed 's/^[0-9]* d/work d/; s/ 2001/ old/g; s/ 2[0-9]*//g'
+	find . "$HOME" "$TMPDIR" /dev/shm/$NAME -printf '%f %y %m %TY %AY\n' | sed 's/^[0-9]* d/work d/; s/ 2001\| 2099/ set/g; s/ 2[0-9]*//g'
 	stat -c '%a' ..; find /tmp/ /var/tmp/ .. -maxdepth 1 -name "$NAME*"
 	ulimit -a; umask; nice; env | grep -c "$NAME"
 	grep -E 'Cpus_allowed:|SigIgn|Seccomp_filters' /proc/self/status; cat /proc/self/oom_score_adj
@@ -41,6 +41,7 @@ if os.fork() == 0:
 	litter := map[string]bool{
 		"touch a .b; mkdir c; ln -s / d":           true,
 		"ulimit -n 50; umask 777; export A=$NAME":  true,
+		"touch -a -d 2099-06-01 .":                 true,
 		"ipcmk -M 56; ipcmk -S 1":                  true,
 		"setsid sh -c 'sleep 600' $NAME-process &": true,
 		listener: true,

@@ -3,9 +3,11 @@ package command
 import (
 	"fmt"
 	"io"
+	"os"
 	"path"
 	"path/filepath"
 	"slices"
+	"time"
 
 	"github.com/meshnode/meshnode/internal/core/task/shellcmd"
 	"github.com/meshnode/meshnode/internal/core/task/workspace"
@@ -111,6 +113,7 @@ func (h *handler) releaseTaskDir(t *task, clean bool) {
 		h.dir.Reset()
 	case keptBox: // its rules refer to the directory
 		h.dir.Reset()
+		_ = os.Chtimes(h.dir.Path(), time.Now(), time.Time{}) // Reset keeps the access time; the directory may be gone
 		h.dirJob = t.Job
 	default:
 		h.dir.Remove()
