@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/meshnode/meshnode/internal/core/task/shellcmd"
+	"github.com/meshnode/meshnode/internal/feature/subprocess"
 	"github.com/meshnode/meshnode/internal/testkit/needs"
 )
 
@@ -72,5 +74,36 @@ if os.fork() == 0:
 				t.Errorf("after %s, a command finds:\n%s\nwant:\n%s", text, got, want)
 			}
 		}
+	})
+}
+
+// replaceOwnDirs prints the names of the command's working directory and home, if it can move them.
+const replaceOwnDirs = `for dir in "$` + subprocess.DirVar + `" "$HOME"; do test -d "$dir" || echo "$dir is missing"
+	if mv -T "$dir" "$dir.moved" 2>/dev/null; then echo "$dir"; fi; done`
+
+func TestSandboxWithPlacesIsNotReused(t *testing.T) {
+	withPlaces(t, func(t *testing.T, c *confinedPool) {
+		if c.policy == nil {
+			return // it has no sandbox to reuse
+		}
+		plain := shellcmd.Command{Command: "test -e /placed && echo placed; true"}
+		placed := plain
+		placed.Dir, placed.Places = "proj", []shellcmd.Place{{Path: "/placed", Name: "proj"}}
+		moving := placed
+		moving.Command = replaceOwnDirs
+
+		got := c.outcomes(t, Setup{Sandbox: c.policy, Job: "a"}, plain, placed, plain, moving)
+		for i, want := range []string{"", "placed\n", "", ""} {
+			if got[i].out != want || got[i].exit != 0 {
+				t.Errorf("command %d: %+v, want the output %q", i, got[i], want)
+			}
+		}
+	})
+}
+
+func TestSandboxImagePinsItsDirectories(t *testing.T) {
+	withImages(t, func(t *testing.T, c *confinedPool) {
+		c.image = newImage(t)
+		c.wantInImage(t, replaceOwnDirs, "")
 	})
 }

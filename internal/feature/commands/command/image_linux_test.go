@@ -76,7 +76,7 @@ func withImages(t *testing.T, test func(*testing.T, *confinedPool)) {
 // followed by the reasons of those that have failed.
 func (c *confinedPool) inImage(t *testing.T, setup Setup, env []string, commands ...shellcmd.Command) string {
 	t.Helper()
-	setup.Sandbox, setup.Image = c.policy, c.image
+	setup.Sandbox, setup.Image, setup.Job = c.policy, c.image, "a"
 	var input []byte
 	for _, e := range commands {
 		input = append(shellcmd.Append(input, &e), bytes.Repeat([]byte("x"), int(e.Input))...)

@@ -66,13 +66,18 @@ func TestSandboxPassesOnlyWithinAJob(t *testing.T) {
 		wider := c.policy.Clone()
 		wider.Read = append(wider.Read, c.secret)
 		first := Setup{Sandbox: wider, Job: "a"}
-		for name, next := range map[string]Setup{
-			"the same job": first, "another job": {Sandbox: wider, Job: "b"}, "no job": {Sandbox: wider},
-			"another policy": {Sandbox: c.policy, Job: "a"},
-		} {
-			isSame := c.begin(t, first)
-			if got := c.output(t, next, isSame+" && echo reused; true"); (got != "") != (name == "the same job") {
-				t.Errorf("a command of %s printed %q", name, got)
+		shared := Files{Owner: "owner", Shipped: []subprocess.File{{Name: "file", Path: c.readable}}} // keeps the directory across jobs
+		for _, files := range []Files{shared, {}} {
+			first.Files = files
+			for name, next := range map[string]Setup{
+				"the same job": first, "another job": {Sandbox: wider, Job: "b"}, "no job": {Sandbox: wider},
+				"another policy": {Sandbox: c.policy, Job: "a"},
+			} {
+				next.Files = files
+				isSame := c.begin(t, first)
+				if got := c.output(t, next, isSame+" && echo reused; true"); (got != "") != (name == "the same job") {
+					t.Errorf("a command of %s with %d files printed %q", name, len(files.Shipped), got)
+				}
 			}
 		}
 		if a, b := c.output(t, first, "pwd"), c.output(t, first, "pwd"); a == b {
