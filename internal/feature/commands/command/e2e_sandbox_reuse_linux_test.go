@@ -7,12 +7,14 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/meshnode/meshnode/internal/core/task/shellcmd"
+	"github.com/meshnode/meshnode/internal/feature/subprocess"
 	"github.com/meshnode/meshnode/internal/testkit/needs"
 )
 
-// inventory prints what a command can find of an earlier one. A time matters only if it is the one that litter sets.
+// inventory prints what a command can find of an earlier one. A time matters only if it is one that litter sets.
 const inventory = `exec 2>&1
-	find . "$HOME" "$TMPDIR" /dev/shm/$NAME -printf '%f %y %m %TY %AY\n' | sed 's/^[0-9]* d/work d/; s/ 2001/ old/g; s/ 2[0-9]*//g'
+	find . "$HOME" "$TMPDIR" /dev/shm/$NAME -printf '%f %y %m %TY %AY\n' | sed 's/^[0-9]* d/work d/; s/ 2001\| 2099/ set/g; s/ 2[0-9]*//g'
 	stat -c '%a' ..; find /tmp/ /var/tmp/ .. -maxdepth 1 -name "$NAME*"
 	ulimit -a; umask; nice; env | grep -c "$NAME"
 	grep -E 'Cpus_allowed:|SigIgn|Seccomp_filters' /proc/self/status; cat /proc/self/oom_score_adj
@@ -41,6 +43,7 @@ if os.fork() == 0:
 	litter := map[string]bool{
 		"touch a .b; mkdir c; ln -s / d":           true,
 		"ulimit -n 50; umask 777; export A=$NAME":  true,
+		"touch -a -d 2099-06-01 .":                 true,
 		"ipcmk -M 56; ipcmk -S 1":                  true,
 		"setsid sh -c 'sleep 600' $NAME-process &": true,
 		listener: true,
@@ -71,5 +74,36 @@ if os.fork() == 0:
 				t.Errorf("after %s, a command finds:\n%s\nwant:\n%s", text, got, want)
 			}
 		}
+	})
+}
+
+// replaceOwnDirs prints the names of the command's working directory and home, if it can move them.
+const replaceOwnDirs = `for dir in "$` + subprocess.DirVar + `" "$HOME"; do test -d "$dir" || echo "$dir is missing"
+	if mv -T "$dir" "$dir.moved" 2>/dev/null; then echo "$dir"; fi; done`
+
+func TestSandboxWithPlacesIsNotReused(t *testing.T) {
+	withPlaces(t, func(t *testing.T, c *confinedPool) {
+		if c.policy == nil {
+			return // it has no sandbox to reuse
+		}
+		plain := shellcmd.Command{Command: "test -e /placed && echo placed; true"}
+		placed := plain
+		placed.Dir, placed.Places = "proj", []shellcmd.Place{{Path: "/placed", Name: "proj"}}
+		moving := placed
+		moving.Command = replaceOwnDirs
+
+		got := c.outcomes(t, Setup{Sandbox: c.policy, Job: "a"}, plain, placed, plain, moving)
+		for i, want := range []string{"", "placed\n", "", ""} {
+			if got[i].out != want || got[i].exit != 0 {
+				t.Errorf("command %d: %+v, want the output %q", i, got[i], want)
+			}
+		}
+	})
+}
+
+func TestSandboxImagePinsItsDirectories(t *testing.T) {
+	withImages(t, func(t *testing.T, c *confinedPool) {
+		c.image = newImage(t)
+		c.wantInImage(t, replaceOwnDirs, "")
 	})
 }
