@@ -8,6 +8,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -50,6 +51,14 @@ func TestSandbox(t *testing.T) {
 		if out != c.out || (status == 0) != (c.say == "") || !strings.Contains(errout, c.say) {
 			t.Errorf("%s: status %d, printed %q and %q; want %q and %q", c.command, status, out, errout, c.out, c.say)
 		}
+	}
+	sandboxes := func() []string { // of one job's commands
+		out, _, _ := a.work(readable, "", "-j1", `stat -c %i:%z "$HOME" | tr -d ' ' #`, ":::", "1", "2", "3", "4")
+		return strings.Fields(out)
+	}
+	first, second := sandboxes(), sandboxes()
+	if len(first) != 4 || len(slices.Compact(slices.Clone(first))) == 4 || len(second) != 4 || slices.Contains(first, second[0]) {
+		t.Errorf("two jobs had the sandboxes %q and %q, want each to reuse its own", first, second)
 	}
 	if _, errout, status := a.work(readable, "", "--network", "true", ":::", "1"); status == 0 || !strings.Contains(errout, "--sandbox-network") {
 		t.Errorf("--network without a node that allows it: status %d, %s", status, errout)
