@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/meshnode/meshnode/internal/base/cause"
+	"github.com/meshnode/meshnode/internal/base/quantity"
 	"github.com/meshnode/meshnode/internal/cli/demo"
 	"github.com/meshnode/meshnode/internal/cli/testmesh"
 	"github.com/meshnode/meshnode/testnet"
@@ -43,6 +44,9 @@ meshnode testnet --nodes 10 --faults all --simulate --for 1h`,
 		run: func(x *invocation) error {
 			if o.Simulate {
 				return testmesh.Simulate(x.ctx, &o.Options, x.out)
+			}
+			if !o.JSON {
+				fmt.Fprintf(x.stderr, "starting %s\n", quantity.Count(o.Nodes, "node"))
 			}
 			return testmesh.Run(x.ctx, x.Home, &o.Options, x.out)
 		},

@@ -129,6 +129,16 @@ class TestArchive(unittest.TestCase):
         }
         self.assertEqual(digests, {hashlib.sha256(self.want).hexdigest()})
 
+    def test_a_truncated_archive_is_built_again(self) -> None:
+        path = self.install()
+        sources = [worker_file._Source(NAME, str(path), path.read_bytes())]
+        with mock.patch.multiple(worker_file, _sources=lambda: sources, writable_cache=lambda: str(path.parent)):
+            archive = Path(worker_file.worker_file.__wrapped__())
+            for data in (b"", self.want[:-1], bytes(len(self.want))):
+                archive.write_bytes(data)
+                worker_file.worker_file.__wrapped__()
+                self.assertEqual(archive.read_bytes(), self.want)
+
 
 if __name__ == "__main__":
     unittest.main()

@@ -40,6 +40,9 @@ func Run(ctx context.Context, home config.Home, o *Options, out io.Writer) (err 
 	cfg := o.config()
 	cfg.Dir = filepath.Join(scratch, "nodes")
 	net, err := testnet.Start(ctx, cfg)
+	if err != nil && errors.Is(ctx.Err(), context.Canceled) {
+		return nil // Ctrl-C is the usual way to stop, and each node would report it
+	}
 	if err != nil {
 		return err
 	}

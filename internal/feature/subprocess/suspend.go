@@ -106,12 +106,14 @@ func (s *suspension) isFrozen() bool {
 	return s.frozen != nil
 }
 
-// resume prepares the worker for a task. It reports false if its memory has gone to other work.
+// resume prepares the worker for a task. It reports false if its memory has gone to other work, or if one of its
+// processes has run or exited since the last check.
 func (s *suspension) resume() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	isIntact := s.frozen == nil || s.frozen.IsIntact()
 	s.thaw()
-	return s.claim.Resume()
+	return s.claim.Resume() && isIntact
 }
 
 // thaw undoes begin. The caller must hold mu.

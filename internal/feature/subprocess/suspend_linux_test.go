@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -124,6 +125,26 @@ func TestKeptWorkerThatWakesIsStopped(t *testing.T) {
 	_ = syscall.Kill(proc.Descendants(w.child)[0].PID, syscall.SIGCONT)
 	if _, err := w.Wait(); !strings.Contains(fmt.Sprint(err), "while it was suspended") {
 		t.Errorf("the worker ended with %v", err)
+	}
+}
+
+func TestKeptWorkerThatWasKilledGetsNoTask(t *testing.T) {
+	p := newTestPool(t, subprocess.Config{Size: 1, Idle: keptIdle})
+	const helper = "sleep 600 & " // the worker would answer without it
+	w := borrowEcho(t, p, helper, resource.Share{})
+	w.keep(t, p)
+
+	all := proc.Descendants(w.child)
+	victim := all[slices.IndexFunc(all, func(p proc.Process) bool { return p.Name == "sleep" })].PID
+	_ = syscall.Kill(victim, syscall.SIGKILL)
+	subprocesstest.Eventually(t, "the process has exited", func() bool {
+		p, err := proc.Read(victim)
+		return err != nil || p.Zombie
+	})
+	next := borrowEcho(t, p, helper, resource.Share{})
+	defer p.Return(next.Worker, false)
+	if next.reused {
+		t.Error("the next task got the damaged worker")
 	}
 }
 

@@ -30,6 +30,10 @@ _PLAIN_MARSHAL = 2
 # The default level takes twice as long, and saves a tenth of the size.
 _LEVEL = 1
 
+# These describe the record that ends a ZIP file without a comment.
+_END_SIGNATURE = b"PK\x05\x06"
+_END_SIZE = 22
+
 
 class _Source(NamedTuple):
     name: str  # in the archive
@@ -48,9 +52,19 @@ def worker_file() -> str:
     for source in sources:
         digest.update(source.name.encode() + source.content)
     target = os.path.join(writable_cache(), f"worker-{digest.hexdigest()}.pyz")
-    if not os.path.exists(target):
+    if not _is_whole(target):
         replace_file(target, _archive(sources))
     return target
+
+
+def _is_whole(path: str) -> bool:
+    """Reports whether an archive exists and has its last record, which a power failure can have lost."""
+    try:
+        with open(path, "rb", buffering=0) as file:
+            file.seek(-_END_SIZE, os.SEEK_END)
+            return file.read().startswith(_END_SIGNATURE)
+    except OSError:  # it is missing or too short
+        return False
 
 
 def _read(path: str) -> bytes:
