@@ -10,6 +10,7 @@ import marshal
 import os
 import sys
 import types
+from collections.abc import Iterator
 from pathlib import Path
 from typing import Any, NamedTuple
 
@@ -77,10 +78,19 @@ def _sources() -> list[_Source]:
 
     found = []
     for package in (_PACKAGE, Path(cloudpickle.__file__).parent):
-        paths = (f"{parent}/{name}" for parent, _, names in os.walk(package) for name in names if name.endswith(".py"))
         start = len(os.path.join(package.parent, ""))
-        found += [_Source(path[start:], path, _read(path)) for path in sorted(paths, key=lambda path: path.split("/"))]
+        found += [_Source(path[start:], path, _read(path)) for path in _modules_below(str(package))]
     return found
+
+
+def _modules_below(directory: str) -> Iterator[str]:
+    """Yields the paths of the source files, in the order of their names."""
+    for entry in sorted(os.scandir(directory), key=lambda entry: entry.name):
+        if entry.is_dir(follow_symlinks=False):
+            if entry.name != "__pycache__":
+                yield from _modules_below(entry.path)
+        elif entry.name.endswith(".py"):
+            yield entry.path
 
 
 def _archive(sources: list[_Source]) -> bytes:

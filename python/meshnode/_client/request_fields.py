@@ -64,11 +64,19 @@ def _known() -> dict[str, list[str]]:
     return known
 
 
+def _fields_of(owner: str) -> list[str]:
+    """Returns the fields of a route, or of an object in a request."""
+    known = _known()
+    if owner in known or not owner.startswith("/"):  # only routes have patterns, which are slow to compile
+        return known.get(owner, [])
+    return next((fields for route, fields in known.items() if "*" in route and fnmatch.fnmatch(owner, route)), [])
+
+
 def _ignored(owner: str, value: Any, first: bool) -> str:
     """Returns a field that the first or second release would ignore, or the empty string."""
     if not isinstance(value, (dict, list, tuple)):
         return ""
-    known = _known().get(owner) or next((v for k, v in _known().items() if "*" in k and fnmatch.fnmatch(owner, k)), [])
+    known = _fields_of(owner)
     if not known:  # the keys are data, or the node will not find the route
         return ""
     if not isinstance(value, dict):
