@@ -31,6 +31,9 @@ _PLAIN_MARSHAL = 2
 # The default level takes twice as long, and saves a tenth of the size.
 _LEVEL = 1
 
+# Every worker imports most modules of these packages, so their bytecode is not compressed.
+_AT_START = ("cloudpickle/", *(f"meshnode/_{name}/" for name in ("files", "pickling", "system", "wire", "worker")))
+
 # These describe the record that ends a ZIP file without a comment.
 _END_SIGNATURE = b"PK\x05\x06"
 _END_SIZE = 22
@@ -106,8 +109,9 @@ def _archive(sources: list[_Source]) -> bytes:
             if source.name == "meshnode/_worker/main.py":  # it must run on any Python, even one without zlib
                 archive.writestr(zipfile.ZipInfo("__main__.py", DATE), source.content)
                 continue
-            for name, data in ((source.name + "c", _HEADER + _marshaled(source)), (source.name, source.content)):
-                archive.writestr(zipfile.ZipInfo(name, DATE), data, zipfile.ZIP_DEFLATED, _LEVEL)
+            method = zipfile.ZIP_STORED if source.name.startswith(_AT_START) else zipfile.ZIP_DEFLATED
+            archive.writestr(zipfile.ZipInfo(source.name + "c", DATE), _HEADER + _marshaled(source), method, _LEVEL)
+            archive.writestr(zipfile.ZipInfo(source.name, DATE), source.content, zipfile.ZIP_DEFLATED, _LEVEL)
     return out.getvalue()
 
 
