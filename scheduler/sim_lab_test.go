@@ -286,9 +286,10 @@ func (n *simNode) amend(was *protocol.Fact) {
 	}
 }
 
-// reconcile compares the end of the job with the coordinators that are due.
+// reconcile compares the end of the job with the coordinators that are due, as a node's catalog does. Outside a lab,
+// it only resolves different ends: a coordinator whose job is still open must learn of the end without this help.
 func (n *simNode) reconcile() {
-	n.reconciler.SetMembers(n.view)
+	n.reconciler.SetMembers(n.s.storing(n.view))
 	n.reconciler.SetPortables(n.s.portables())
 	due := n.reconciler.Due(n.now())
 	for _, id := range n.s.ids {
@@ -298,6 +299,7 @@ func (n *simNode) reconcile() {
 		n.s.call(n, id, func(ok bool) {
 			switch x := n.s.nodes[id]; {
 			case !ok || !n.ended:
+			case n.s.lab == nil && !x.ended:
 			case x.plan == nil: // as repair would
 				n.s.send(n, id, n.plan.Ledger.Announce(false, true))
 			case x.ended && x.coordinator.Ending().Version() == due[id][0].Digest:

@@ -105,6 +105,14 @@ func (n *simNode) every(d time.Duration, do func()) {
 	})
 }
 
+// exactlyEvery is like every without jitter, so it draws no random number.
+func (n *simNode) exactlyEvery(d time.Duration, do func()) {
+	n.later(d, func() {
+		do()
+		n.exactlyEvery(d, do)
+	})
+}
+
 // boot starts the node from its disk, with a new boot ID.
 func (n *simNode) boot() {
 	n.starts++
@@ -121,6 +129,7 @@ func (n *simNode) boot() {
 	}
 	if n.s.lab == nil {
 		n.every(25*time.Millisecond, n.tick)
+		n.exactlyEvery(time.Second, n.reconcile)
 	} else { // its jobs take minutes
 		n.every(100*time.Millisecond, n.tick)
 		n.every(time.Second, n.reconcile)
@@ -284,7 +293,7 @@ func (n *simNode) add(receipts []protocol.SignedReceipt, facts []protocol.Signed
 		n.perform(n.coordinator.Tick(n.now()))
 	case !n.ended:
 		n.end()
-	case n.s.lab != nil:
+	default:
 		n.amend(was)
 	}
 }
@@ -295,9 +304,7 @@ func (n *simNode) end() {
 	n.ended = true
 	n.perform(n.worker.Drop(n.s.job))
 	n.spread(n.plan.Ended().Kind)
-	if n.s.lab != nil {
-		n.amend(n.plan.Ended())
-	}
+	n.amend(n.plan.Ended())
 }
 
 // spread sends the facts of one kind to the nodes that work on the job.

@@ -307,3 +307,32 @@ func TestSmallJobSurvivesPowerFailure(t *testing.T) {
 		t.Error("no checker objects to a commit that is not flushed")
 	}
 }
+
+// TestStoppedJobHasOneEnd stops a job on its first coordinator after each step, and freezes that node. If the receipts
+// are on their way, the job becomes final without it. It then resumes, and may fail the job before it reads them. No node
+// owes it the Final fact, so only the comparison of ended jobs can make the coordinators agree.
+func TestStoppedJobHasOneEnd(t *testing.T) {
+	t.Parallel()
+	withBothEnds := 0
+	for seed := uint64(1); seed <= 3; seed++ {
+		for _, at := range stepsOf(t, quietSmallJob(seed)) {
+			s := newSim(quietSmallJob(seed))
+			s.healed(at + outage)
+			s.after(at+1, func() {
+				n := s.nodes[Stewards(s.job, 1, s.ids)[0]]
+				n.state(protocol.Fact{Kind: protocol.Stopped})
+				n.hangs = s.now.Add(outage)
+			})
+			if err := s.pass(func() bool { return s.now.After(s.lastFault) && s.over() }, s.limit); err != nil {
+				t.Errorf("seed %d, stopped after %s: %v", seed, at, err)
+			}
+			if all := s.derive(s.union()).Ledger; all.Fact(protocol.Failed) != nil && all.Fact(protocol.Final) != nil {
+				withBothEnds++
+			}
+		}
+	}
+	t.Logf("%d jobs were both failed and final", withBothEnds)
+	if withBothEnds == 0 {
+		t.Error("the scenario tests nothing")
+	}
+}

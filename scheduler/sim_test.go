@@ -211,8 +211,8 @@ func (s *sim) describe() string {
 			return
 		}
 		st := n.coordinator
-		text += fmt.Sprintf("\n  %x done=%d/%d committed=%v ended=%v acting=%v claims=%d offers=%d waiting=%q",
-			n.id[2:], n.plan.Done(), s.m.Tasks(), n.plan.Ledger.Fact(protocol.Committed) != nil, n.plan.Ended() != nil,
+		text += fmt.Sprintf("\n  %x done=%d/%d committed=%v state=%s acting=%v claims=%d offers=%d waiting=%q",
+			n.id[2:], n.plan.Done(), s.m.Tasks(), n.plan.Ledger.Fact(protocol.Committed) != nil, n.plan.State().State,
 			st.Acting(), len(st.claims.primary.of), len(st.offers.open), st.Waiting())
 	})
 	return text
