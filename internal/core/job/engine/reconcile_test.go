@@ -101,3 +101,37 @@ func TestEndedJobsConverge(t *testing.T) {
 		}
 	})
 }
+
+// A stopped job may fail on one coordinator while another makes it final. The catalogs must bring the result to a node that
+// has missed it, although no node restarts and the members stay the same.
+func TestLateResultReplacesFailureOnAllCoordinators(t *testing.T) {
+	clustertest.Run(t, func(t *testing.T) {
+		tm := startMesh(t, 2)
+		informed, other := tm.nodes[0], tm.nodes[1]
+		key := informed.Cluster.Key()
+		m := jobtest.Manifest(1)
+		m.Submitter = informed.id
+		doc, err := protocol.SignManifest(*m, key)
+		must(t, err)
+		job := protocol.JobID(doc)
+
+		failure := []protocol.Signed{
+			jobtest.Fact(t, key, protocol.Fact{Job: job, Kind: protocol.Stopped}),
+			jobtest.Fact(t, key, protocol.Fact{Job: job, Kind: protocol.Failed, Text: "it was stopped"}),
+		}
+		for _, n := range tm.nodes {
+			must(t, n.Store.Put(t.Context(), job, doc))
+			n.Receive(t.Context(), n.id, &protocol.Done{Job: job, Facts: failure})
+		}
+		time.Sleep(time.Minute) // until both have nothing left to compare
+		if s := other.Summary(t.Context(), job); s == nil || s.End != protocol.Failed {
+			t.Fatalf("the stopped job has the summary %+v, want a failure", s)
+		}
+
+		want := informed.finishAlone(t, doc)
+		await(t, "the other node to have the result", func() bool {
+			s := other.Summary(t.Context(), job)
+			return s.End == protocol.Final && reflect.DeepEqual(s.Outcome, want.Outcome)
+		})
+	})
+}
