@@ -5,6 +5,7 @@ package sandbox
 import (
 	"path/filepath"
 	"slices"
+	"time"
 
 	"golang.org/x/sys/unix"
 )
@@ -44,35 +45,44 @@ func (s snapshot) renewTop() { s[0] = examine(s[0].path) }
 // symbolic link that has replaced a directory.
 func (s snapshot) isCurrent() bool {
 	for _, then := range s {
-		now := examine(then.path)
-		isKnown := now.status != unix.Stat_t{}
-		if !isKnown || now.status != then.status || !slices.Equal(now.names, then.names) {
+		if !then.matches(examine(then.path)) {
 			return false
 		}
 	}
 	return s != nil
 }
 
-// examine returns the state of a file without changing it.
+// matches reports whether a file has at most been read since it had the state f. The node reads the directories of
+// a long command to measure them.
+func (f fileState) matches(now fileState) bool {
+	accessed := time.Unix(now.status.Atim.Unix())
+	wasRead := accessed.After(time.Unix(f.status.Atim.Unix())) && !accessed.After(time.Now())
+	if wasRead {
+		now.status.Atim = f.status.Atim
+	}
+	isKnown := f.status != unix.Stat_t{}
+	return isKnown && now.status == f.status && slices.Equal(now.names, f.names)
+}
+
+// examine returns the state of a file.
 func examine(path string) fileState {
 	f := fileState{path: path}
 	if unix.Lstat(path, &f.status) != nil {
 		return fileState{path: path}
 	}
 	if f.status.Mode&unix.S_IFMT != unix.S_IFDIR {
-		f.status.Atim = unix.Timespec{} // merely following a link changes it
 		return f
 	}
 	var complete bool
-	if f.names, complete = listQuietly(path); !complete {
+	if f.names, complete = listNames(path); !complete {
 		return fileState{path: path}
 	}
 	return f
 }
 
-// listQuietly returns the names in a directory, and leaves its access time as it is.
-func listQuietly(dir string) (names []string, complete bool) {
-	fd, err := unix.Open(dir, unix.O_RDONLY|unix.O_DIRECTORY|unix.O_NOFOLLOW|unix.O_NOATIME|unix.O_CLOEXEC, 0)
+// listNames returns the names in a directory, unless there are too many.
+func listNames(dir string) (names []string, complete bool) {
+	fd, err := unix.Open(dir, unix.O_RDONLY|unix.O_DIRECTORY|unix.O_NOFOLLOW|unix.O_CLOEXEC, 0)
 	if err != nil {
 		return nil, false
 	}

@@ -44,6 +44,7 @@ if os.fork() == 0:
 		"touch a .b; mkdir c; ln -s / d":           true,
 		"ulimit -n 50; umask 777; export A=$NAME":  true,
 		"touch -a -d 2099-06-01 .":                 true,
+		"ls -R $HOME $TMPDIR ..":                   true,
 		"ipcmk -M 56; ipcmk -S 1":                  true,
 		"setsid sh -c 'sleep 600' $NAME-process &": true,
 		listener: true,
@@ -55,6 +56,7 @@ if os.fork() == 0:
 		"chmod 0 $TMPDIR":            false,
 		"chmod 777 .. /dev/shm /tmp": false,
 		"touch -d 2001-06-01 $HOME":  false, "touch -a -d 2001-06-01 $TMPDIR": false, "touch -d 2001-06-01 .": false,
+		"touch -a -d 2099-06-01 $HOME":   false,
 		"rmdir $TMPDIR; ln -s / $TMPDIR": false, "mv $TMPDIR $HOME/moved; mkdir -m 700 $TMPDIR": false,
 	}
 	inEachMode(t, func(t *testing.T, c *confinedPool) {
