@@ -182,6 +182,7 @@ func (h *heat) runLaps(entrants []entrant) {
 	}
 	for _, l := range waiting {
 		h.Sleep(time.Until(l.prepared.Add(h.pause)))
+		l.refillPageCache()
 		l.run()
 	}
 }
