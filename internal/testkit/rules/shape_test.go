@@ -117,10 +117,10 @@ var (
 func TestNothingIsLeftOpen(t *testing.T) {
 	for _, name := range files(t, ".go", ".md") {
 		for i, line := range strings.Split(read(t, name), "\n") {
-			if openEnd.MatchString(line) && strings.HasSuffix(name, ".go") {
+			if strings.HasSuffix(name, ".go") && openEnd.MatchString(line) {
 				t.Errorf("%s:%d has a to-do note: %s", name, i+1, strings.TrimSpace(line))
 			}
-			if machinePath.MatchString(line) {
+			if strings.Contains(line, "/") && machinePath.MatchString(line) { // the first test saves time
 				t.Errorf("%s:%d names a path of one machine: %s", name, i+1, strings.TrimSpace(line))
 			}
 		}

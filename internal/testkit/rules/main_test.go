@@ -1,0 +1,12 @@
+package rules
+
+import (
+	"testing"
+
+	"github.com/meshnode/meshnode/internal/testkit/needs"
+)
+
+func TestMain(m *testing.M) {
+	needs.Memory()
+	m.Run()
+}
