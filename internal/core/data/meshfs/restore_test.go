@@ -317,6 +317,41 @@ func TestRestoreOfRenamedFiles(t *testing.T) {
 	restore("/d", "a b c")
 }
 
+func TestRestoreWhereAFileAndAFolderHaveHadOnePath(t *testing.T) {
+	for _, comeback := range []string{"mkdir", "restore"} {
+		t.Run(comeback, func(t *testing.T) {
+			people, wait := twoPeople(t)
+			tree, ctx := people[0], t.Context()
+			remove := func(name string) {
+				wait(time.Hour)
+				check(t, tree.Remove(ctx, name, true))
+				wait(time.Hour)
+			}
+			check(t, tree.Mkdir(ctx, "/d/e", 0o755, true))
+			mustWrite(t, tree, "/d/e/a", "a")
+			remove("/d/e")
+			mustWrite(t, tree, "/d/e", "file")
+			remove("/d/e")
+			if comeback == "mkdir" {
+				check(t, tree.Mkdir(ctx, "/d/e", 0o755, false))
+				mustWrite(t, tree, "/d/e/a", "a")
+			} else {
+				_, err := tree.Restore(ctx, "/d/e/a", api.RestoreOptions{}, nil)
+				check(t, err)
+			}
+			remove("/d/e/a")
+
+			_, err := tree.Restore(ctx, "/d", api.RestoreOptions{}, nil)
+			if err == nil || !strings.HasSuffix(err.Error(), "must be moved away first: /d/e") {
+				t.Errorf("Restore returned %v, want a refusal of the file /d/e", err)
+			}
+			if got := contents(t, tree); got != "a" {
+				t.Errorf("the files hold %q, want that of /d/e/a", got)
+			}
+		})
+	}
+}
+
 func TestEarlierFolderNeedsItsID(t *testing.T) {
 	tree, ctx := newTree(t), t.Context()
 	check(t, tree.Mkdir(ctx, "/d", 0o755, false))

@@ -123,11 +123,20 @@ func (h *History) missing(q Request, at time.Time) (chosen []Item) {
 	// ended holds the paths whose earlier items do not count, with all below them. Each has had a later loss, or
 	// now has another directory than the removed one.
 	ended := map[string]bool{}
+	// lost holds the paths that have had a later loss. Earlier files there do not count, even if a directory from
+	// before that loss has returned.
+	lost := map[string]bool{}
 	for _, r := range q.Removals {
-		items := slices.DeleteFunc(latestItems(r.Items), func(item Item) bool { return h.wasAbsent(item.Info.Path, item.Removed) })
-		if len(items) == 1 && items[0].Info.Path == q.Path && items[0].Info.Kind != api.KindFolder {
+		entries := slices.DeleteFunc(latestItems(r.Items), func(item Item) bool {
+			return h.wasAbsent(path.Dir(item.Info.Path), item.Removed)
+		})
+		if len(entries) == 1 && entries[0].Info.Path == q.Path && entries[0].Info.Kind != api.KindFolder {
 			continue // a file had the directory's name
 		}
+		items := slices.DeleteFunc(slices.Clone(entries), func(item Item) bool {
+			isEarlierFile := item.Info.Kind != api.KindFolder && lost[item.Info.Path]
+			return isEarlierFile || h.wasAbsent(innermostDir(item), item.Removed)
+		})
 		for _, item := range items {
 			if item.Info.Kind == api.KindFolder && q.Dirs[item.Info.Path] && !h.hasReturned(item) {
 				ended[item.Info.Path] = true
@@ -137,14 +146,16 @@ func (h *History) missing(q Request, at time.Time) (chosen []Item) {
 		for _, item := range items {
 			name := item.Info.Path
 			isPartOfSave := item.Replaced || item.Backup && r.Path == name
-			if !isPartOfSave && !isUnder(name, ended) && !h.hasLeft(name, item.Removed, at) {
+			if !isPartOfSave && !isUnder(name, ended) && !h.hasLeft(innermostDir(item), item.Removed, at) {
 				chosen = append(chosen, item)
 			}
 		}
-		for _, item := range items {
-			hasReturned := h.hasReturned(item) && q.Dirs[item.Info.Path]
-			if !hasReturned {
-				ended[item.Info.Path] = true
+		for _, item := range entries {
+			name := item.Info.Path
+			lost[name] = true
+			hasReturned := h.hasReturned(item) && q.Dirs[name]
+			if !hasReturned && !h.wasAbsent(name, item.Removed) {
+				ended[name] = true
 			}
 		}
 	}
@@ -153,27 +164,44 @@ func (h *History) missing(q Request, at time.Time) (chosen []Item) {
 	if !slices.ContainsFunc(chosen, isMissing) {
 		return nil
 	}
-	return latestItems(chosen)
+	return latestOfEachPath(chosen) // a file whose path has a directory now does not hide what is missing from that
+}
+
+// innermostDir returns the path of a directory, or that of a file's parent. Other directories that have had a
+// file's path do not concern the file.
+func innermostDir(item Item) string {
+	if item.Info.Kind == api.KindFolder {
+		return item.Info.Path
+	}
+	return path.Dir(item.Info.Path)
 }
 
 // latestItems returns the latest item of each path, without those below a path whose item is not a directory. A
 // removal has several if it was interrupted and repeated, or if a file was saved during it.
 func latestItems(items []Item) []Item {
+	latest := latestOfEachPath(items)
+	files := map[string]bool{}
+	for _, item := range latest {
+		files[item.Info.Path] = item.Info.Kind != api.KindFolder
+	}
+	return slices.DeleteFunc(latest, func(item Item) bool { return isUnder(path.Dir(item.Info.Path), files) })
+}
+
+// latestOfEachPath returns one item of each path, the latest first.
+func latestOfEachPath(items []Item) (latest []Item) {
 	items = slices.Clone(items)
 	slices.SortStableFunc(items, func(a, b Item) int {
 		return cmp.Or(b.Removed.Compare(a.Removed), b.Info.ModTime.Compare(a.Info.ModTime))
 	})
 
-	var latest []Item
-	seen, files := map[string]bool{}, map[string]bool{}
+	seen := map[string]bool{}
 	for _, item := range items {
 		if name := item.Info.Path; !seen[name] {
 			seen[name] = true
-			files[name] = item.Info.Kind != api.KindFolder
 			latest = append(latest, item)
 		}
 	}
-	return slices.DeleteFunc(latest, func(item Item) bool { return isUnder(path.Dir(item.Info.Path), files) })
+	return latest
 }
 
 // isUnder reports whether a set has a clean path, or one above it.
