@@ -297,38 +297,6 @@ class TestFiles(DaskTest):
 
 
 class TestFailures(DaskTest):
-    @LONG
-    def test_lost_results_are_recomputed(self) -> None:
-        workers = self.everywhere(os.getpid)
-        numbers = db.range(400, npartitions=8).map(abs).persist()
-
-        def kill(key: Any, *args: Any) -> None:
-            if "collect" in str(key) and len(workers) == 2:
-                os.kill(workers.pop(), signal.SIGKILL)
-
-        with Callback(posttask=kill):
-            sums = numbers.groupby(lambda n: n % 10).starmap(lambda key, group: (key, sum(group))).compute()
-        self.assertEqual(len(workers), 1)
-        self.assertEqual(dict(sums), {key: sum(range(key, 400, 10)) for key in range(10)})
-
-    @LONG
-    def test_a_shuffle_by_a_random_key_survives_a_loss(self) -> None:
-        workers, read = self.everywhere(os.getpid), []
-
-        def kill(key: Any, *args: Any) -> None:
-            read.extend([key] * ("collect" in str(key)))
-            if len(read) == 4 and len(workers) == 2:
-                os.kill(workers.pop(), signal.SIGKILL)
-
-        def slow_key(row: int) -> int:
-            time.sleep(0.002)
-            return os.urandom(1)[0]
-
-        with Callback(posttask=kill):
-            groups = db.range(400, npartitions=8).groupby(slow_key, npartitions=40).compute()
-        self.assertEqual(len(workers), 1)
-        self.assertEqual(sorted(row for _, rows in groups for row in rows), list(range(400)))
-
     def test_store_locks_across_workers(self) -> None:
         import zarr
 
@@ -373,7 +341,41 @@ class TestFailures(DaskTest):
             dask.delayed(os._exit)(7, dask_key_name="crash").compute()
         self.assertEqual(dask.delayed(abs)(-1).compute(), 1)
 
-    @LONG
+
+@LONG
+class TestStoppedWorkers(DaskTest):
+    flags = ("--allow-exec",)  # in a sandbox, the process ID of a worker would name another process here
+
+    def test_lost_results_are_recomputed(self) -> None:
+        workers = self.everywhere(os.getpid)
+        numbers = db.range(400, npartitions=8).map(abs).persist()
+
+        def kill(key: Any, *args: Any) -> None:
+            if "collect" in str(key) and len(workers) == 2:
+                os.kill(workers.pop(), signal.SIGKILL)
+
+        with Callback(posttask=kill):
+            sums = numbers.groupby(lambda n: n % 10).starmap(lambda key, group: (key, sum(group))).compute()
+        self.assertEqual(len(workers), 1)
+        self.assertEqual(dict(sums), {key: sum(range(key, 400, 10)) for key in range(10)})
+
+    def test_a_shuffle_by_a_random_key_survives_a_loss(self) -> None:
+        workers, read = self.everywhere(os.getpid), []
+
+        def kill(key: Any, *args: Any) -> None:
+            read.extend([key] * ("collect" in str(key)))
+            if len(read) == 4 and len(workers) == 2:
+                os.kill(workers.pop(), signal.SIGKILL)
+
+        def slow_key(row: int) -> int:
+            time.sleep(0.002)
+            return os.urandom(1)[0]
+
+        with Callback(posttask=kill):
+            groups = db.range(400, npartitions=8).groupby(slow_key, npartitions=40).compute()
+        self.assertEqual(len(workers), 1)
+        self.assertEqual(sorted(row for _, rows in groups for row in rows), list(range(400)))
+
     def test_an_interrupt_stops_the_tasks(self) -> None:
         started: Any = meshnode.Queue()
         workers = []
