@@ -182,8 +182,8 @@ func (s *server) stop(with os.Signal) {
 	<-s.ended
 }
 
-// submit returns the reply to an order, unless the server takes long or ends.
-func (s *server) submit(batch int) order {
+// submit returns the reply to an order, unless the server takes longer than timeout or ends.
+func (s *server) submit(batch int, timeout time.Duration) order {
 	reply := make(chan order, 1)
 	s.waits.Store(batch, reply)
 	_ = json.NewEncoder(s.orders).Encode(order{Batch: batch}) // ended tells of a failure
@@ -191,7 +191,7 @@ func (s *server) submit(batch int) order {
 	case o := <-reply:
 		return o
 	case <-s.ended:
-	case <-time.After(2 * time.Second): // a client gives up, and asks another server
+	case <-time.After(timeout): // a client gives up, and asks another server
 	}
 	return order{Error: "no reply"}
 }
@@ -207,10 +207,11 @@ func (s *site) start(t *testing.T, i int, token string) {
 	s.servers[i].Store(startServer(t, filepath.Join(s.dir, fmt.Sprint("server-", i)), token))
 }
 
-// send submits a batch until some server accepts it.
+// send submits a batch until some server accepts it. A server goes on with an order that the client has given up, so the
+// timeout doubles. Otherwise, on a slow machine, orders would arrive faster than they are served, and none would succeed.
 func (s *site) send(ctx context.Context, batch int) error {
-	for {
-		o := s.servers[rand.N(len(s.servers))].Load().submit(batch)
+	for timeout := 2 * time.Second; ; timeout = min(2*timeout, time.Minute) {
+		o := s.servers[rand.N(len(s.servers))].Load().submit(batch, timeout)
 		if o.Error == "" {
 			for i, id := range o.Jobs {
 				s.jobs.Store(batch*batchSize+i, id)
