@@ -64,10 +64,7 @@ func TestReleasedBatchWork(t *testing.T) {
 // its output.
 func runReleasedScript(ctx context.Context, t *testing.T, n *node.Node, dir string, args ...string) ([]byte, error) {
 	t.Helper()
-	python := needs.Python(t)
-	if err := exec.Command(python, "-c", "import sys; assert sys.version_info[:2] == (3, 11)").Run(); err != nil {
-		needs.NotRun(t, "the node directory needs Python 3.11, which wrote its jobs, and %s is another version", python)
-	}
+	python := needs.Python311(t) // which wrote the directory's jobs
 	serveSocket(t, n, dir)
 	cmd := exec.CommandContext(ctx, python, append([]string{"-B"}, args...)...)
 	cmd.Env = append(os.Environ(), "MESHNODE_DIR="+dir, "PYTHONPATH=../python", "XDG_CACHE_HOME="+t.TempDir())

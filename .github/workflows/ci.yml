@@ -20,18 +20,20 @@ jobs:
       fail-fast: false
       matrix: # one machine each
         part: [lint, test, e2e, simulate, drawn, python, demo]
-        go: ["1.26"]
-        include: # the README's two commands with the other supported release
-          - {part: test, go: "1.27"}
-          - {part: demo, go: "1.27"}
     steps:
       - uses: actions/checkout@v4
       - uses: actions/setup-go@v5
         with:
-          go-version: ${{ matrix.go }}
-          check-latest: true # go.mod may name a later patch than the runner has
+          go-version: "1.27"
+          check-latest: true
+      - uses: actions/setup-node@v4
+        with:
+          node-version: "26"
       - uses: actions/setup-python@v5
         with:
-          python-version: "3.11" # the version that wrote the Python jobs in node/testdata
+          # The last is python3. The first wrote the Python jobs in node/testdata.
+          python-version: |
+            3.11
+            3.15
       # Root installs the missing tools, and runs the tests of network namespaces and mounts.
       - run: sudo --preserve-env env "PATH=$PATH" bash .ci/run all ${{ matrix.part }}

@@ -22,10 +22,14 @@ jobs:
           fetch-depth: 0 # the upgrade tests build earlier releases from the history
       - uses: actions/setup-go@v5
         with:
-          go-version-file: go.mod
+          go-version: "1.27"
+          check-latest: true
       - uses: actions/setup-python@v5
         with:
-          python-version: "3.11" # the version that wrote the Python jobs in node/testdata
+          # The last is python3. The first wrote the Python jobs in node/testdata.
+          python-version: |
+            3.11
+            3.15
       - uses: mamba-org/setup-micromamba@v2 # installs Kubo, GoReleaser and actionlint
       # Root installs the missing tools, and runs the tests of network namespaces and mounts.
       - run: sudo --preserve-env env "PATH=$PATH" bash .ci/long ${{ matrix.check }}

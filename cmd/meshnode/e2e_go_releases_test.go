@@ -5,21 +5,27 @@ package main_test
 import (
 	"bufio"
 	"fmt"
+	"go/version"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"testing"
 
 	"github.com/meshnode/meshnode/internal/testkit/needs"
 )
 
-// toolchainsVariable names two values of GOTOOLCHAIN, such as "go1.26.8 go1.27.3".
-const toolchainsVariable = "MESHNODE_TEST_GO"
+// toolchainVariable names a GOTOOLCHAIN of Go 1.26, such as "go1.26.8". The released programs were built with that Go.
+const toolchainVariable = "MESHNODE_TEST_GO"
+
+// lastForGo126 is the last commit that Go 1.26 can build.
+const lastForGo126 = "8c74843e5"
 
 // goBuild is a node and an embedding program that one release of Go has built.
 type goBuild struct {
 	toolchain string
+	source    string // the root of a tree
 	node      *process
 	version   string                           // of the program's function
 	call      func(version, key string) string // see testdata/caller
@@ -28,17 +34,18 @@ type goBuild struct {
 // TestBuildsOfTwoGoReleases checks that each build in a mixed mesh finds the other's jobs, memos and keys.
 func TestBuildsOfTwoGoReleases(t *testing.T) {
 	needs.Time(t, "it builds the program with two releases of Go")
-	toolchains := strings.Fields(os.Getenv(toolchainsVariable))
-	if len(toolchains) == 0 {
-		needs.NotRun(t, "%s is not set to two toolchains", toolchainsVariable)
+	older := os.Getenv(toolchainVariable)
+	if older == "" {
+		needs.NotRun(t, "%s is not set to a toolchain", toolchainVariable)
 	}
-	if len(toolchains) != 2 || toolchains[0] == toolchains[1] {
-		t.Fatalf("%s must name two different toolchains, not %q", toolchainsVariable, toolchains)
+	if version.Lang(older) != "go1.26" {
+		t.Fatalf("%s must name a toolchain of Go 1.26, not %q", toolchainVariable, older)
 	}
 	t.Parallel()
 
 	m := &machine{t: t, dir: t.TempDir()}
-	a, b := &goBuild{toolchain: toolchains[0], version: "1"}, &goBuild{toolchain: toolchains[1], version: "2"}
+	a := &goBuild{toolchain: older, source: releaseSource(t, lastForGo126), version: "1"}
+	b := &goBuild{toolchain: runtime.Version(), source: repoRoot, version: "2"}
 	m.bin = a.build(t, ".")
 	a.node = m.start("a", "--allow-exec", "--no-nat")
 	m.bin = b.build(t, ".")
@@ -59,7 +66,8 @@ func (g *goBuild) build(t *testing.T, pkg string) string {
 	t.Helper()
 	bin := filepath.Join(t.TempDir(), "program")
 	cmd := exec.Command("go", "build", "-o", bin, pkg)
-	cmd.Env = append(os.Environ(), "GOTOOLCHAIN="+g.toolchain)
+	cmd.Dir = filepath.Join(g.source, "cmd", "meshnode")
+	cmd.Env = append(os.Environ(), "CGO_ENABLED=0", "GOTOOLCHAIN="+g.toolchain)
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Fatalf("building %s with %s: %v\n%s", pkg, g.toolchain, err, out)
 	}

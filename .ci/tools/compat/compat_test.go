@@ -19,7 +19,7 @@ func (s *Spec) Check(Step) error { return nil }
 
 // released is a small module with one of everything that compat checks.
 var released = map[string]string{
-	"go.mod": "module example.com/m\n\ngo 1.26\n",
+	"go.mod": "module example.com/m\n\ngo 1.27\n",
 	"node/node.go": `package node
 import "example.com/m/internal/pool"
 type Config struct{ Guests *pool.Pool }

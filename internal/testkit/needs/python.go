@@ -24,3 +24,17 @@ func Python(t testing.TB, modules ...string) string {
 	}
 	return python
 }
+
+// interpreter311 is the environment variable that selects the result of Python311. The default is python3.11.
+const interpreter311 = "MESHNODE_TEST_PYTHON311"
+
+// Python311 returns a Python 3.11 with cloudpickle, to load functions that such a Python has pickled. It calls NotRun if
+// there is none.
+func Python311(t testing.TB) string {
+	t.Helper()
+	python := cmp.Or(os.Getenv(interpreter311), "python3.11")
+	if err := exec.Command(python, "-c", "import cloudpickle, sys; assert sys.version_info[:2] == (3, 11)").Run(); err != nil {
+		NotRun(t, "set %s to a Python 3.11 with cloudpickle (%s: %v)", interpreter311, python, err)
+	}
+	return python
+}

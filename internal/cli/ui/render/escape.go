@@ -9,7 +9,7 @@ import (
 	"os"
 	"strings"
 
-	"github.com/vbauerster/mpb/v8/cwriter"
+	"golang.org/x/term"
 
 	"github.com/meshnode/meshnode/internal/base/termtext"
 )
@@ -46,7 +46,7 @@ func LastDrawn(text string) string {
 // IsTerminal reports whether stream is a terminal.
 func IsTerminal(stream any) bool {
 	f, ok := stream.(*os.File)
-	return ok && cwriter.IsTerminal(int(f.Fd()))
+	return ok && term.IsTerminal(int(f.Fd()))
 }
 
 // IsInteractive reports whether f is a terminal that supports cursor movement.
