@@ -22,7 +22,7 @@ func TestWordCount(t *testing.T) {
 		return ReduceByKey(ones, func(a, b int) int { return a + b }, Partitions(4))
 	})
 	counts := map[string]int{}
-	for _, w := range strings.Fields(text) {
+	for w := range strings.FieldsSeq(text) {
 		counts[w]++
 	}
 	var all []Pair[string, int]

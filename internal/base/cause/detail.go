@@ -7,8 +7,7 @@ func WithDetail(kind error, detail string) error { return &detailed{kind, detail
 
 // Detail returns the detail that WithDetail gave to err, or else the whole text of err.
 func Detail(err error) string {
-	var d *detailed
-	if errors.As(err, &d) {
+	if d, ok := errors.AsType[*detailed](err); ok {
 		return d.detail
 	}
 	return err.Error()

@@ -109,7 +109,7 @@ func Options() string {
 // wrapped breaks text between words into lines of at most width bytes.
 func wrapped(text string, width int) []string {
 	lines := []string{""}
-	for _, word := range strings.Fields(text) {
+	for word := range strings.FieldsSeq(text) {
 		last := &lines[len(lines)-1]
 		switch {
 		case *last == "":

@@ -90,7 +90,7 @@ func wordJob(t fataler, b *blocks, files []string, split int64, partitions int, 
 func countWords(files []string, partitions int) string {
 	counts := map[string]int{}
 	for _, f := range files {
-		for _, w := range strings.Fields(f) {
+		for w := range strings.FieldsSeq(f) {
 			counts[w]++
 		}
 	}

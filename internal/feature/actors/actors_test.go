@@ -20,7 +20,7 @@ func (m fakeMesh) Probe(_ context.Context, id string) error { return m[id] }
 
 // Replicas returns one node for each letter of the name.
 func (m fakeMesh) Replicas(_ context.Context, id string) (nodes []peer.ID, err error) {
-	for _, letter := range strings.Split(id, "") {
+	for letter := range strings.SplitSeq(id, "") {
 		nodes = append(nodes, peer.ID(letter))
 	}
 	return nodes, m[id]

@@ -250,7 +250,7 @@ func (f *pathFinder) arguments(args []string) {
 // run follows a script that gets a shell and arguments of its own.
 func (f *pathFinder) run(name string) {
 	sub := f.subshell()
-	for _, parameter := range strings.Fields("1 2 3 4 5 6 7 8 9") {
+	for parameter := range strings.FieldsSeq("1 2 3 4 5 6 7 8 9") {
 		sub.variables[parameter] = unknown
 	}
 	sub.include(name)

@@ -134,8 +134,7 @@ func (c *Client) Lost(ctx context.Context, err error) error {
 	if cause != nil {
 		return cause
 	}
-	var asked *url.Error
-	if errors.As(err, &asked) {
+	if asked, ok := errors.AsType[*url.Error](err); ok {
 		err = asked.Err
 	}
 	if isNotRunning(err) {

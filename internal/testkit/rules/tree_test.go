@@ -49,7 +49,7 @@ func (s source) at(n ast.Node) token.Position {
 // alone reports whether the file is a standalone program that a build constraint excludes from its
 // directory's package.
 func (s source) alone() bool {
-	for _, line := range strings.Split(s.text, "\n") {
+	for line := range strings.SplitSeq(s.text, "\n") {
 		if strings.HasPrefix(line, "package ") {
 			return false
 		}
@@ -97,7 +97,7 @@ func tracked(t *testing.T) map[string]bool {
 		return nil
 	}
 	known := map[string]bool{}
-	for _, name := range strings.Split(string(out), "\x00") {
+	for name := range strings.SplitSeq(string(out), "\x00") {
 		known[name] = true
 	}
 	return known

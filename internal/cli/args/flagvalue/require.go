@@ -20,7 +20,7 @@ type Requirement protocol.Require
 const requirementSyntax = "must be a comma-separated list of cpu=N, mem=SIZE and label=NAME[=VALUE]; the other keys are gpu, gpu-mem, resource and node"
 
 func (r *Requirement) Set(text string) error {
-	for _, part := range strings.Split(text, ",") {
+	for part := range strings.SplitSeq(text, ",") {
 		key, value, found := strings.Cut(strings.TrimSpace(part), "=")
 		if !found {
 			return errors.New(requirementSyntax)

@@ -29,7 +29,7 @@ func FuzzRemember(f *testing.F) {
 		if err != nil || !after.has(s) {
 			t.Fatalf("%q with %s: %q is %q: %v", text, name, value, got, err)
 		}
-		for _, line := range strings.Split(text, "\n") {
+		for line := range strings.SplitSeq(text, "\n") {
 			if line = strings.TrimSpace(line); strings.HasPrefix(line, "#") && !strings.Contains(got, line) {
 				t.Errorf("%q has lost %q: %q", text, line, got)
 			}

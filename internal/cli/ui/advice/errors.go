@@ -41,9 +41,8 @@ func PrintError(w io.Writer, home config.Home, err error) {
 		return
 	}
 	text, hint := err.Error(), Hint(home, err)
-	var none *localapi.NotRunningError
 	var given *cause.HintError
-	if errors.As(err, &none) { // drop its built-in hint, which lacks --dir
+	if none, ok := errors.AsType[*localapi.NotRunningError](err); ok { // drop its built-in hint, which lacks --dir
 		text = "no node is running in " + none.Dir
 		if datadir.IsBackup(none.Dir) {
 			text = none.Dir + " is a backup, and no node is running in it"

@@ -132,7 +132,7 @@ func TestRows(t *testing.T) {
 		"many reasons": {
 			func(j *Job) {
 				j.Status.Waiting = "no node has room"
-				for _, reason := range strings.Fields("a b c d e f g h i") {
+				for reason := range strings.FieldsSeq("a b c d e f g h i") {
 					j.Status.Candidates = append(j.Status.Candidates, protocol.Candidate{Node: "node", Reason: reason})
 				}
 			},

@@ -185,11 +185,10 @@ func (c *client) sendBatch(all []*request) {
 	if err == nil {
 		c.clocks.note(to, answer.Clock)
 	}
-	var refused rpc.RemoteError
 	if err == nil && len(answer.Each) != len(order) {
 		err = errors.New("the answer does not match the batch")
 	}
-	if errors.As(err, &refused) {
+	if _, ok := errors.AsType[rpc.RemoteError](err); ok {
 		c.batcher.suspendBatches(to)
 		for _, q := range order {
 			go func() { q.complete(c.sendUnbatched(q.ctx, q.ask)) }() // ends with its access

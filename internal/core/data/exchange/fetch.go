@@ -179,8 +179,7 @@ func (x *Exchange) drain(ctx context.Context, source peer.ID, w fetchSpec, guess
 			req.Purpose = w.why
 			req.Guess = guess
 			received, err = x.download(ctx, source, sparedIn(ctx).adapt(req, source), w.sink)
-			var others *redirectError
-			if errors.As(err, &others) {
+			if others, ok := errors.AsType[*redirectError](err); ok {
 				received, err = x.followRedirects(ctx, source, req, others.peers, w.sink)
 			}
 			if received > 0 || err != nil {

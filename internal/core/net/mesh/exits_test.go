@@ -16,7 +16,7 @@ import (
 
 func TestWhichRefusalsAreEvidence(t *testing.T) {
 	parse := func(text string) (out []ma.Multiaddr) {
-		for _, hostPort := range strings.Fields(text) {
+		for hostPort := range strings.FieldsSeq(text) {
 			out = append(out, ma.StringCast("/ip4/"+strings.Replace(hostPort, ":", "/tcp/", 1)))
 		}
 		return out

@@ -36,7 +36,7 @@ func (h *Hadoop) check() (err error) {
 	if err := checkPartitions(h.Partitions); err != nil {
 		return err
 	}
-	for _, option := range strings.Fields(h.Partition) {
+	for option := range strings.FieldsSeq(h.Partition) {
 		if !strings.HasPrefix(option, "-k") {
 			return fmt.Errorf("partition has %q: each option must have the form -kFIELD[.BYTE][,FIELD[.BYTE]], as in -k1,2", option)
 		}

@@ -95,7 +95,7 @@ func TestSealedVariables(t *testing.T) {
 }
 
 func TestOnlyCredentialsAreRedacted(t *testing.T) {
-	for _, name := range strings.Fields("HF_TOKEN AWS_SECRET_ACCESS_KEY AWS_ACCESS_KEY_ID PGPASSWORD MYSQL_PWD WANDB_KEY db_pass") {
+	for name := range strings.FieldsSeq("HF_TOKEN AWS_SECRET_ACCESS_KEY AWS_ACCESS_KEY_ID PGPASSWORD MYSQL_PWD WANDB_KEY db_pass") {
 		c := Contents{Env: []string{name + "=" + value}}
 		if !slices.Equal(c.Redacted(), []string{value}) || !c.Describe().HasCredentials() {
 			t.Errorf("%s is not treated as a credential", name)

@@ -84,7 +84,7 @@ func FuzzMerge(f *testing.F) {
 		var list []framed
 		ordered := true
 		var want error
-		for _, run := range bytes.Split(data, []byte{0xff}) {
+		for run := range bytes.SplitSeq(data, []byte{0xff}) {
 			format, run = fuzzed(run, mode)
 			sources = append(sources, bytes.NewReader(run))
 			asTheyAre = append(asTheyAre, bytes.NewReader(run))

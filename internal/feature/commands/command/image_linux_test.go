@@ -27,7 +27,7 @@ import (
 var imageFiles = sync.OnceValue(func() map[string][]byte {
 	files := map[string][]byte{}
 	var programs []string
-	for _, name := range strings.Fields("sh cat chmod chown echo head id ln ls mkdir mv pwd rm setpriv sleep stat tty") {
+	for name := range strings.FieldsSeq("sh cat chmod chown echo head id ln ls mkdir mv pwd rm setpriv sleep stat tty") {
 		programs = append(programs, must(exec.LookPath(name)))
 		files["bin/"+name] = must(os.ReadFile(programs[len(programs)-1]))
 	}

@@ -84,7 +84,7 @@ func TestLinuxBattery(t *testing.T) {
 		"mouse/type=Battery mouse/status=Discharging mouse/scope=Device": false,
 	} {
 		sys := fstest.MapFS{}
-		for _, f := range strings.Fields(files) {
+		for f := range strings.FieldsSeq(files) {
 			name, text, _ := strings.Cut(f, "=")
 			sys["class/power_supply/"+name] = file("%s\n", text)
 		}
@@ -139,7 +139,7 @@ func TestHasBattery(t *testing.T) {
 		"mouse/type=Battery mouse/scope=Device":                        false,
 	} {
 		sys := fstest.MapFS{}
-		for _, f := range strings.Fields(files) {
+		for f := range strings.FieldsSeq(files) {
 			name, text, _ := strings.Cut(f, "=")
 			sys["class/power_supply/"+name] = file("%s\n", text)
 		}

@@ -123,8 +123,7 @@ func open(tree *guard, r commands.MountRequest, log *slog.Logger) (*treefs.FS, e
 
 // unsaved returns the failure of a run whose writes are lost. Another node may be able to save them.
 func unsaved(path string, err error) error {
-	var named *fs.PathError
-	if errors.As(err, &named) {
+	if named, ok := errors.AsType[*fs.PathError](err); ok {
 		err = named.Err
 	}
 	kind := protocol.FailHost
