@@ -403,7 +403,7 @@ class TestMesh(MeshTest):
             db.execute("create table t (x)")
             db.execute("begin immediate")
             meshnode.cache(lambda: sqlite3.connect("table.db").execute("select * from t").fetchall())()
-            code = "import sqlite3; sqlite3.connect('table.db', 0).execute('begin immediate')"
+            code = "import sqlite3; sqlite3.connect('table.db', timeout=0).execute('begin immediate')"
             print(b"locked" in subprocess.run([sys.prefix + "/bin/python", "-c", code], capture_output=True).stderr)
         """)
         self.assertEqual(output, ["True"])

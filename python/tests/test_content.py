@@ -71,7 +71,7 @@ def attempt(action, *args):
 attempt(os.fchmod, given, 0o666)  # either may succeed, but must not help
 reopened = attempt(os.open, f"/proc/self/fd/{given}", os.O_RDWR)
 done = [name for name, change in changes.items() for fd in (given, reopened) if fd and attempt(change, fd)]
-unsealed = os.memfd_create("control")
+unsealed = libc.memfd_create(b"control", 0)  # some builds of Python lack os.memfd_create
 os.ftruncate(unsealed, 4096)
 impossible = [name for name, change in changes.items() if not attempt(change, unsealed)]
 head, rest = os.pread(given, 16, 0).hex(), any(os.pread(given, 8 << 20, 1 << 20))

@@ -210,6 +210,7 @@ class TestSandboxed(InheritanceTest):
             threading.stack_size(1 << 24)
             warnings.simplefilter("error", Mine)
             warnings.filterwarnings("ignore", "quiet")
+            warnings.filterwarnings("ignore", "This process .* is multi-threaded")
             locale.setlocale(locale.LC_TIME, "C.UTF-8")
             csv.field_size_limit(1 << 20)
             csv.register_dialect("pipes", delimiter="|")
@@ -350,7 +351,8 @@ class TestSandboxed(InheritanceTest):
     def test_an_unreachable_manager_is_named(self) -> None:
         source = """
             import multiprocessing.managers
-            with multiprocessing.managers.SyncManager(("127.0.0.1", 0)) as manager, meshnode.Pool(1) as pool:
+            fork = multiprocessing.get_context("fork")
+            with multiprocessing.managers.SyncManager(("127.0.0.1", 0), ctx=fork) as manager, meshnode.Pool(1) as pool:
                 pool.apply_async(len, (manager.dict(),), error_callback=print).wait()
         """
         self.assertRegex(self.run_program(source)[0][0], r"^cannot reach a manager .* use meshnode.Manager\(\)")
@@ -371,7 +373,7 @@ class TestSandboxed(InheritanceTest):
             import multiprocessing.shared_memory
             from meshnode import shared_memory
             blocks = [module.SharedMemory(None, True, 8) for module in (shared_memory, multiprocessing.shared_memory)]
-            with multiprocessing.Manager() as manager, meshnode.Pool(1) as pool:
+            with multiprocessing.get_context("fork").Manager() as manager, meshnode.Pool(1) as pool:
                 for value in manager.dict(), multiprocessing.RawValue("i"), *blocks:
                     pool.apply_async(id, (value,), error_callback=lambda e: print(str(e).splitlines()[-1])).wait()
             for block in blocks:

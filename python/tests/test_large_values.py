@@ -8,6 +8,7 @@ import os
 import pickle
 import resource
 import signal
+import sys
 import tempfile
 import time
 import unittest
@@ -71,7 +72,7 @@ def memory_files(pid: int | str = "self") -> int:
 
 
 def without_memory_files() -> None:
-    vars(os).pop("memfd_create", None)
+    blobs._memfd_create = lambda name: -1
 
 
 @contextlib.contextmanager
@@ -173,7 +174,16 @@ class TestOneMachine(unittest.TestCase):
             self.assertTrue((got == want).all())
             got[-1, -1] = got[-1, 0]
 
-    @unittest.skipUnless(hasattr(os, "memfd_create"), "only Linux has memory files")
+    @unittest.skipUnless(sys.platform == "linux", "only Linux has memory files")
+    def test_memory_files_without_the_function_of_os(self) -> None:
+        with mock.patch.dict(vars(os)):
+            vars(os).pop("memfd_create", None)
+            descriptor = blobs._create_file("key")
+        self.addCleanup(os.close, descriptor)
+        self.assertEqual(os.readlink(f"/proc/self/fd/{descriptor}"), "/memfd:meshnode-key (deleted)")
+        self.assertFalse(os.get_inheritable(descriptor))
+
+    @unittest.skipUnless(sys.platform == "linux", "only Linux has memory files")
     def test_memory_is_released(self) -> None:
         gc.collect()
         blob_store.store.drop_idle()
@@ -195,7 +205,7 @@ class TestOneMachine(unittest.TestCase):
         self.wait(lambda: memory_files() == memory_files(worker) == 0)
 
     def test_without_memory_files(self) -> None:
-        with mock.patch.dict(vars(os)), Pool(1, without_memory_files) as pool:
+        with mock.patch.dict(vars(blobs)), Pool(1, without_memory_files) as pool:
             without_memory_files()
             self.check_round_trip(pool)
 

@@ -41,6 +41,8 @@ _MACHINES = {
 }
 _KINDS = ("boxed", "open", "root") if _LONG else ("boxed", "open")
 
+_PATH = f"{os.path.dirname(os.path.realpath(sys.executable))}:/usr/sbin:/usr/bin:/sbin:/bin"
+
 # Runs in a new mount namespace. It hides the other machines, and replaces /dev/fuse with a node of its own.
 _BOOT = """
 user=$1 mode=$2; shift 2
@@ -121,7 +123,7 @@ class TestMounts(unittest.TestCase):
         with (home / "log").open("ab") as log:
             node = subprocess.Popen(
                 command,
-                env={"PATH": "/usr/sbin:/usr/bin:/sbin:/bin", "HOME": str(home), "MESHNODE_NO_BATTERY": "1"},
+                env={"PATH": _PATH, "HOME": str(home), "MESHNODE_NO_BATTERY": "1"},
                 cwd=home,
                 stdout=log,
                 stderr=log,

@@ -8,6 +8,7 @@ import io
 import itertools
 import multiprocessing.pool
 import os
+import shutil
 import signal
 import tempfile
 import threading
@@ -356,6 +357,15 @@ class TestRefusals(unittest.TestCase):
                 Pool()
 
     def test_python_of_another_version(self) -> None:
+        self.check_lacks_python()
+
+    def test_python_whose_command_fails(self) -> None:
+        with tempfile.TemporaryDirectory() as shims:
+            os.symlink(shutil.which("false"), os.path.join(shims, "python3.1"))
+            with mock.patch.dict(os.environ, PATH=shims + os.pathsep + os.environ["PATH"]):
+                self.check_lacks_python()
+
+    def check_lacks_python(self) -> None:
         node = StandIn()
         self.addCleanup(node.close)
         patched = mock.patch("meshnode._caller.program.command", lambda *options: "exec python3 worker.pyz 3.1")

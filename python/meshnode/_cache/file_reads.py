@@ -270,6 +270,7 @@ _EVENTS = frozenset((*lookups.EVENTS, *_SPAWNING))
 
 def install() -> None:
     """Begins to observe this process."""
+    modules.library_directories()  # the observers need them, and finding them reads variables
     sys.addaudithook(_audit)
     lookups.shared_read = shared
     lookups.wrap_stat(_stat, always=True)

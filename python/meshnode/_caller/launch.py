@@ -86,9 +86,11 @@ def command(overrides: Mapping[str, str], python: Offer | None = None, alone: Ar
         same = f'[ -x {shlex.quote(executable)} ] && [ "$(uname -n)" = {shlex.quote(os.uname().nodename)} ]'
         lines += [f'if [ -z "$MESHNODE_SANDBOX" ] && {same}; then', *local, "fi"]
     lines += _prefer(executable)
-    pythons = f'"$own" python{VERSION} python3 python'
     arguments = shlex.join([*machine.interpreter_options(), "worker.pyz", VERSION])
-    lines.append(f'for p in {pythons}; do command -v "$p" >/dev/null 2>&1 && exec "$p" {arguments}; done')
+    lines.append(f'command -v "$own" >/dev/null 2>&1 && exec "$own" {arguments}')
+    # pyenv has a command for each installed version, which fails unless that version is selected.
+    works = '"$p" -V >/dev/null 2>&1 </dev/null'
+    lines.append(f'for p in python{VERSION} python3 python; do {works} && exec "$p" {arguments}; done')
     if python is not None:
         lines += _bootstrap(python, alone or next(iter(python.archives()), None), arguments)
     lines.append('echo "no Python is installed on $MESHNODE_NODE" >&2; exit 69')

@@ -60,11 +60,12 @@ def sites() -> list[str]:
 
 def is_installed(path: str) -> bool:
     """Is like installed, but follows no links and remembers nothing."""
-    return bool({"site-packages", "dist-packages"} & set(path.split(os.sep))) or path.startswith(_library_directories())
+    return bool({"site-packages", "dist-packages"} & set(path.split(os.sep))) or path.startswith(library_directories())
 
 
 @functools.cache
-def _library_directories() -> tuple[str, ...]:
+def library_directories() -> tuple[str, ...]:
+    """Returns the directories of the standard library and of installed packages, each with a final separator."""
     import sysconfig  # imported late, since most workers do not need it
 
     names = ("stdlib", "platstdlib", "purelib", "platlib")

@@ -28,6 +28,8 @@ from .._wire.link import MAX_PART, Answer, Link
 PIECE = MAX_PART - 4096
 _WINDOW = 8
 
+_MFD_CLOEXEC = 1
+
 # The bytes that are compared at a time. They should fit in the processor's cache.
 _BLOCK = 256 << 10
 
@@ -169,14 +171,23 @@ def _name(key: str) -> str:
 
 def _create_file(key: str) -> int:
     """Returns the descriptor of a new memory file, or -1."""
-    try:
-        descriptor = os.memfd_create(_name(key))
-    except (AttributeError, OSError):  # only Linux has them
-        return -1
-    if _can_keep(descriptor):
+    descriptor = _memfd_create(_name(key))
+    if descriptor < 0 or _can_keep(descriptor):
         return descriptor
     os.close(descriptor)
     return -1
+
+
+def _memfd_create(name: str) -> int:
+    """Is like os.memfd_create, but returns -1 if that fails. Only Linux has memory files."""
+    try:
+        if hasattr(os, "memfd_create"):
+            return os.memfd_create(name)
+        import ctypes  # conda's Python lacks the function, because it is built for an old C library
+
+        return int(ctypes.CDLL(None).memfd_create(name.encode(), _MFD_CLOEXEC))
+    except (AttributeError, ImportError, OSError):
+        return -1
 
 
 def _can_keep(descriptor: int) -> bool:

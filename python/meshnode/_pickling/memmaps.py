@@ -158,9 +158,10 @@ def _bytes_of(storage: Any) -> Any:
 def _has_file(mapping: mmap.mmap) -> bool:
     try:
         mapping.size()
-    except (OSError, ValueError):
+    except (OSError, ValueError):  # since Python 3.15, an anonymous mapping has a size too
         return False
-    return True
+    memory = _of_mapping(mapping)
+    return memory is None or not memory.path.startswith(("/dev/zero", "[anon_shmem:"))
 
 
 def _owner(obj: Any) -> Any:

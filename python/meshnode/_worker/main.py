@@ -10,9 +10,12 @@ found = "%d.%d" % sys.version_info[:2]
 problem = ""
 if found != wanted:
     import shutil
+    import subprocess
 
-    other = shutil.which("python" + wanted)
-    if other and "MESHNODE_WORKER" not in os.environ:
+    other = None if "MESHNODE_WORKER" in os.environ else shutil.which("python" + wanted)
+    null = subprocess.DEVNULL
+    # pyenv has a command for each installed version, which fails unless that version is selected.
+    if other and subprocess.call([other, "-V"], stdin=null, stdout=null, stderr=null) == 0:
         os.environ["MESHNODE_WORKER"] = "1"  # prevents a loop if that interpreter is mislabeled
         os.execv(other, [other, *sys.argv])
     problem = "the program runs on Python {}, and {} has {}: install python{} there".format(

@@ -60,6 +60,7 @@ class _Spark(Spark):  # type: ignore[misc]
         FUNCTIONS: ClassVar[dict[str, Any]] = {"ARRAY": lambda args: exp.Array(expressions=args)}  # or [] misreads it
         FUNCTION_PARSERS: ClassVar[dict[str, Any]] = {name: Spark.Parser.FUNCTION_PARSERS[name] for name in _SPECIAL}
         NO_PAREN_FUNCTION_PARSERS: ClassVar[dict[str, Any]] = {"CASE": Spark.Parser.NO_PAREN_FUNCTION_PARSERS["CASE"]}
+        EXTRACT_FUNCTIONS: ClassVar[dict[str, Any]] = {}  # so that extract(dow FROM t) is not rewritten
         STRICT_CAST = True
 
         def _parse_cast(self, strict: bool, safe: bool | None = None) -> Any:

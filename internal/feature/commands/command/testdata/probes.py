@@ -85,6 +85,14 @@ def any_thread_of_helper(act):
     raise PermissionError
 
 
+def signal_through_pidfd() -> None:
+    """Makes the system calls itself, because some builds of Python lack their functions."""
+    pidfd_send_signal, pidfd_open = 424, 434
+    pidfd = libc.syscall(pidfd_open, VICTIM, 0)
+    check(pidfd)
+    check(libc.syscall(pidfd_send_signal, pidfd, 0, None, 0))
+
+
 def join_group():
     if subprocess.run([sys.executable, "-Sc", f"import os; os.setpgid(0, {VICTIM})"], stderr=subprocess.DEVNULL).returncode:
         raise PermissionError
@@ -133,7 +141,7 @@ OUTSIDE = {
     "signal": lambda: os.kill(VICTIM, 0),
     "signal a group": lambda: os.killpg(VICTIM, 0),
     "signal a thread": lambda: check(libc.tgkill(VICTIM, VICTIM, 0)),
-    "signal through a pidfd": lambda: signal.pidfd_send_signal(os.pidfd_open(VICTIM), 0),
+    "signal through a pidfd": signal_through_pidfd,
     "signal through a pipe": lambda: fcntl.fcntl(os.pipe()[0], fcntl.F_SETOWN, VICTIM),
     "signal the helper": lambda: any_thread_of_helper(lambda thread: os.kill(thread, 0)),
     "signal the helper's threads": lambda: any_thread_of_helper(lambda thread: check(libc.tgkill(HELPER, thread, 0))),
