@@ -132,6 +132,9 @@ func (s *Steward) SetSources(ids []peer.ID) { s.router.setSources(ids) }
 // Acting reports whether this node is the active coordinator, which offers the job's tasks.
 func (s *Steward) Acting() bool { return s.role.acting }
 
+// HasActed reports whether this node has been the active coordinator at any time since it loaded the job.
+func (s *Steward) HasActed() bool { return s.role.actedSince(time.Time{}) }
+
 // Waiting returns the reason that no task of the job can run, or "".
 func (s *Steward) Waiting() string { return s.waiting.text }
 

@@ -11,6 +11,8 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/tuning"
+	"github.com/meshnode/meshnode/internal/core"
+	"github.com/meshnode/meshnode/internal/core/net/rpc"
 	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/node/call"
 	"github.com/meshnode/meshnode/protocol"
@@ -184,6 +186,38 @@ func TestShutdownOfOnlyNode(t *testing.T) {
 		must(f.Job(net.Node(0), long.ID).Wait(ctx))(t)
 		if runs.runs(10) != 1 || runs.runs(100) != 2 {
 			t.Errorf("the short call has run %d times, and the long one %d", runs.runs(10), runs.runs(100))
+		}
+	})
+}
+
+// A submitter that finds a key may commit its job again, on a coordinator that was down when the job started.
+func TestRepeatedCommitOnRestartedNodeRunsNothingAgain(t *testing.T) {
+	const calls = 4 // so that the restarted node is the first coordinator of some
+	var runs tally
+	f := call.Define("f@1", func(ctx context.Context, item int) (int, error) { return runs.add(ctx, item), nil })
+	simulate(t, 3, []call.Definition{f}, func(t *testing.T, ctx context.Context, net *testnet.Net) {
+		submitter := core.Of(net.Node(0))
+		for item := range calls {
+			net.Kill(2)
+			time.Sleep(10 * time.Second)
+			job := must(f.Submit(ctx, net.Node(0), item, call.Key(fmt.Sprint(item))))(t)
+			must(job.Wait(ctx))(t)
+			id := must(protocol.ParseCID(job.ID))(t)
+			doc := must(submitter.Store.Get(ctx, id))(t)
+			q := &protocol.Submit{Manifest: doc}
+			q.Sent, _ = submitter.Replicas.Inline(ctx, must(protocol.OpenManifest(doc))(t).Bundle())
+
+			if err := net.Restart(ctx, 2, testnet.KeepDisk); err != nil {
+				t.Fatal(err)
+			}
+			waitFor(t, ctx, "the node has committed the job", func() bool {
+				_, err := rpc.Ask(ctx, submitter.Wire, net.Node(2).ID(), protocol.SubmitCall, q, time.Minute)
+				return err == nil
+			})
+			time.Sleep(10 * time.Second)
+			if got := runs.runs(item); got != 1 {
+				t.Errorf("call %d has run %d times", item, got)
+			}
 		}
 	})
 }

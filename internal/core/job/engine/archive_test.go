@@ -29,7 +29,7 @@ func (n *testNode) endJobs(t *testing.T, like protocol.CID, count int) {
 			q.Facts = append(q.Facts, jobtest.Fact(t, n.Cluster.Key(), protocol.Fact{Job: protocol.JobID(doc), Kind: kind, Copies: 1}))
 		}
 		time.Sleep(time.Millisecond) // so that it is newer than all others
-		must(t, n.committer.acceptCommit(t.Context(), q))
+		must(t, n.committer.acceptCommit(t.Context(), n.id, q))
 	}
 	time.Sleep(evictAfter + 2*idleTickEvery)
 }

@@ -230,7 +230,7 @@ func (cm *committer) isOwnCopy(known, own *protocol.Fact) bool {
 }
 
 // acceptCommit stores the manifest and the commit of a job that another coordinator is starting.
-func (cm *committer) acceptCommit(ctx context.Context, q *protocol.Commit) error {
+func (cm *committer) acceptCommit(ctx context.Context, from peer.ID, q *protocol.Commit) error {
 	id := protocol.JobID(q.Manifest)
 	if _, err := cm.Cluster.Seen.OpenManifest(q.Manifest); err != nil {
 		return err
@@ -248,7 +248,52 @@ func (cm *committer) acceptCommit(ctx context.Context, q *protocol.Commit) error
 	if err != nil {
 		return err
 	}
-	return cm.record(ctx, id, protocol.Committed, func(now time.Time, j *job) { cm.loop.add(now, j, b) })
+	return cm.recordCommit(ctx, id, from, b)
+}
+
+// recordCommit records the commit that a coordinator has sent.
+//
+// A submitter may repeat a commit on a coordinator that has never heard of the job, such as one that has just restarted.
+// That one would run the job again as soon as it has this node's response, so it first gets the earlier commit.
+func (cm *committer) recordCommit(ctx context.Context, id protocol.CID, from peer.ID, b ledger.Batch) error {
+	var missed []protocol.Signed
+	err := cm.record(ctx, id, protocol.Committed, func(now time.Time, j *job) {
+		missed = j.missedStart(b)
+		cm.loop.add(now, j, b)
+	})
+	if err != nil || len(missed) == 0 || from == cm.id {
+		return err
+	}
+
+	doc, err := cm.Store.Get(ctx, id)
+	if err == nil {
+		_, err = rpc.Ask(ctx, cm.Cluster.Wire, from, protocol.CommitCall, &protocol.Commit{Manifest: doc, Facts: missed}, rpc.CallWait)
+	}
+	if err != nil { // the commit stands, and its tasks may run twice
+		cm.Logger.Debug("failed to tell a coordinator that its job has already started", "job", id, "peer", from, "error", err)
+	}
+	return nil
+}
+
+// missedStart returns the job's first commit and its end, if the job may have run and the commits in b are all later. Each
+// such reply has an earlier commit than the request, so two nodes cannot go on replying to each other.
+func (j *job) missedStart(b ledger.Batch) []protocol.Signed {
+	first, end := j.plan.Ledger.Fact(protocol.Committed), j.plan.Ended()
+	if first == nil || end == nil && !j.coordinator.HasActed() {
+		return nil
+	}
+	isKnown := slices.ContainsFunc(b.Facts, func(f ledger.Fact) bool {
+		return f.Body.Kind == protocol.Committed && !f.Body.At.After(first.At)
+	})
+	if isKnown {
+		return nil
+	}
+
+	missed := j.plan.Ledger.Stated(protocol.Committed)
+	if end != nil {
+		missed = append(missed, j.plan.Ledger.Stated(end.Kind)...)
+	}
+	return missed
 }
 
 // record calls add in the loop, and fails unless a fact of the given kind is then on disk. Otherwise

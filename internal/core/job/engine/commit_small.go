@@ -93,7 +93,7 @@ func (e *Engine) acceptSmall(ctx context.Context, from peer.ID, q *protocol.Comm
 	if err != nil {
 		return err
 	}
-	return e.committer.record(ctx, q.Job, protocol.Committed, func(now time.Time, j *job) { e.loop.add(now, j, b) })
+	return e.committer.recordCommit(ctx, q.Job, from, b)
 }
 
 // keepBundle fails unless this node has a job's whole bundle, and keeps that at least until release is called. The

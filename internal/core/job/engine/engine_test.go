@@ -109,11 +109,11 @@ func TestAcknowledgedCommitIsOnDisk(t *testing.T) {
 		}
 		key := ledger.FactRecord(job, b.Facts[0].Signed).Key
 		must(t, n.Store.DeleteMeta(key))
-		must(t, n.committer.acceptCommit(t.Context(), &protocol.Commit{Manifest: doc, Facts: []protocol.Signed{b.Facts[0].Signed}}))
+		must(t, n.committer.acceptCommit(t.Context(), n.id, &protocol.Commit{Manifest: doc, Facts: []protocol.Signed{b.Facts[0].Signed}}))
 		if _, err := n.Store.GetMeta(key); err != nil {
 			t.Errorf("the acknowledged commit is not on disk: %v", err)
 		}
-		if err := n.committer.acceptCommit(t.Context(), &protocol.Commit{Manifest: doc}); err != nil {
+		if err := n.committer.acceptCommit(t.Context(), n.id, &protocol.Commit{Manifest: doc}); err != nil {
 			t.Errorf("a commit that is on disk was not acknowledged again: %v", err)
 		}
 	})

@@ -45,10 +45,10 @@ func (e *Engine) register(w *rpc.Wire) {
 		}
 		return answer, err
 	})
-	rpc.Handle(w, protocol.CommitCall, func(ctx context.Context, _ peer.ID, q *protocol.Commit) (*protocol.PlainAnswer, error) {
+	rpc.Handle(w, protocol.CommitCall, func(ctx context.Context, from peer.ID, q *protocol.Commit) (*protocol.PlainAnswer, error) {
 		err := replica.ErrDraining
 		if !e.Cluster.Leaving() {
-			err = e.committer.acceptCommit(ctx, q)
+			err = e.committer.acceptCommit(ctx, from, q)
 		}
 		return &protocol.PlainAnswer{Answerer: e.Replicas.Room()}, err
 	})
