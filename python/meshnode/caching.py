@@ -19,6 +19,7 @@ from ._cache.digests import Declared, Hasher, UnhashableError
 from ._cache.inputs import Input
 from ._client import api, node
 from ._files import contents, lookups, project_files
+from ._pickling import deferred
 from ._system.output import report, report_once
 from .errors import NotRunningError
 
@@ -186,7 +187,7 @@ def _key_and_parts(declared: Declared, args: Any, kwargs: Any) -> tuple[str, Has
 
 def _arguments(declared: Declared, args: Any, kwargs: Any) -> dict[str, Any]:
     """Returns the arguments of a call by name, with the defaults and without the ignored ones."""
-    bound = inspect.signature(declared.function, follow_wrapped=False).bind(*args, **kwargs)
+    bound = deferred.signature(declared.function, follow_wrapped=False).bind(*args, **kwargs)
     bound.apply_defaults()
     return {name: value for name, value in bound.arguments.items() if name not in declared.ignored_arguments}
 

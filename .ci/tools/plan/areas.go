@@ -70,7 +70,7 @@ var areas = []area{
 	{dir: pythonPackage, files: "_jobs/command_*", python: "test_python_env.py"},
 	{dir: pythonPackage, files: "_packages", python: "test_build_plans.py test_other_platforms.py test_package* test_worker_file.py"},
 	{dir: pythonPackage, files: "_pickling handles.py",
-		python: "test_edits.py test_inheritance.py test_initial_variables.py test_large_values.py test_searches.py test_versions.py"},
+		python: "test_deferred.py test_edits.py test_inheritance.py test_initial_variables.py test_large_values.py test_searches.py test_versions.py"},
 	{dir: pythonPackage, files: "_sql", python: "test_sql*"},
 	{dir: pythonPackage, files: "_sync connection.py context.py managers.py pipes.py process.py queues.py shared*.py synchronize.py",
 		python: "test_differential.py test_pipes.py test_processes.py test_synchronize.py"},

@@ -14,7 +14,6 @@ import functools
 import hashlib
 import importlib
 import importlib.util
-import inspect
 import marshal
 import pickle
 import re
@@ -25,7 +24,7 @@ from typing import Any, TypeVar
 
 from .._aliases import first_path
 from .._files import lookups
-from .._pickling import usage
+from .._pickling import deferred, usage
 from . import array_digests, package_digests, references
 
 # marshal's version 2 encodes these types by value alone.
@@ -57,7 +56,7 @@ class Declared:
         self.files = files
         self.listed = listed  # whether it has a list of files, even an empty one
         self.explain = explain
-        self.ignored_arguments = ignore.intersection(inspect.signature(function, follow_wrapped=False).parameters)
+        self.ignored_arguments = ignore.intersection(deferred.signature(function, follow_wrapped=False).parameters)
         self.ignored_variables = ignore - self.ignored_arguments
 
 
@@ -99,6 +98,7 @@ class Hasher:
             raise UnhashableError(f"{where} cannot be hashed ({e})") from None
 
     def _value(self, value: Any) -> bytes:
+        value = references.imported(value)
         if type(value) in _SCALARS:
             return hashlib.sha256(b"=" + marshal.dumps(value, 2)).digest()
         key = id(value), self._ignore
@@ -147,6 +147,8 @@ class Hasher:
             return "attribute", value.__objclass__, value.__name__
         if kind is TypeVar:
             return "type variable", value.__name__, value.__bound__, value.__constraints__
+        if deferred.is_forward_reference(value):
+            return "forward reference", value.__forward_arg__
         if kind is usage.CACHED:
             self.memoized += [value.__wrapped__.__code__] if type(value.__wrapped__) is types.FunctionType else []
             return "lru_cache", value.__wrapped__
@@ -215,7 +217,7 @@ class Hasher:
         return [
             *members,
             ("the bases", (type(value), value.__bases__)),
-            ("the annotations", attributes.get("__annotations__") or {}),
+            ("the annotations", deferred.annotations_of(value)),
             ("the file", package_digests.binary(value.__module__)),
         ]
 

@@ -8,7 +8,7 @@ import types
 from collections.abc import Container, Iterator
 from typing import Any
 
-from .._pickling import usage
+from .._pickling import deferred, usage
 from . import package_digests
 
 # With these, code can reach globals and modules that it does not name.
@@ -43,14 +43,23 @@ def globals_of(f: types.FunctionType, ignore: Container[str]) -> Iterator[tuple[
     """Yields the globals that a function uses. Of the program's modules, it yields only the attributes used."""
     used = usage.of(f.__code__)
     words = sorted(used.words) if used.names & _EVALUATING else ()
+    deferred.load_imports(f.__globals__, used.paths)
     for path in (*used.paths, *((word,) for word in words)):
         if path[0] not in f.__globals__:
             continue  # a builtin
-        value, length = f.__globals__[path[0]], 1
+        value, length = imported(f.__globals__[path[0]]), 1
         while length < len(path) and _is_own_module(value) and path[length] in vars(value):
-            value, length = vars(value)[path[length]], length + 1
+            value, length = imported(vars(value)[path[length]]), length + 1
         if not any(name in ignore for name in path[:length]):
             yield ".".join(path[:length]), value
+
+
+def imported(value: Any) -> Any:
+    """Returns a value, or what it imports if it is a lazy import."""
+    try:
+        return deferred.resolved(value)
+    except ImportError:
+        return "missing"
 
 
 def dynamic_lookups(f: types.FunctionType) -> frozenset[str]:

@@ -339,6 +339,12 @@ def fill(f: types.FunctionType, state: Any) -> None:
         importlib.import_module(module)
 
 
+def sentinel(name: str, text: str) -> Any:
+    created = vars(builtins)["sentinel"](name, repr=text)
+    created.__module__ = MAIN
+    return created
+
+
 def cached(wrapped: Any, parameters: dict[str, Any]) -> Any:
     return usage.watch_clears(functools.lru_cache(**parameters)(wrapped))
 

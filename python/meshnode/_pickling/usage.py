@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import dis
 import functools
 import re
@@ -9,6 +10,8 @@ import sys
 import types
 import weakref
 from typing import Any, NamedTuple, TypeVar
+
+from . import deferred
 
 T = TypeVar("T")
 
@@ -131,8 +134,11 @@ def _distinct(items: list[T]) -> tuple[T, ...]:
 def submodules(f: types.FunctionType) -> list[str]:
     """Returns the loaded modules that a function reaches through their package, such as os.path."""
     usage, found = of(f.__code__), []
+    deferred.load_imports(f.__globals__, usage.paths)
     for name in usage.globals:
-        package = f.__globals__.get(name)
+        package = None
+        with contextlib.suppress(ImportError):
+            package = deferred.resolved(f.__globals__.get(name))
         if isinstance(package, types.ModuleType) and hasattr(package, "__path__"):
             prefix = package.__name__ + "."
             for module in list(sys.modules):

@@ -7,6 +7,7 @@ Lambdas and local functions go by value and share the globals of their module.
 
 from __future__ import annotations
 
+import builtins
 import io
 import itertools
 import marshal
@@ -20,14 +21,17 @@ from typing import Any, Callable, Optional
 
 import cloudpickle
 
-from . import classes, imported, standard, unpickling, usage
+from . import classes, deferred, imported, standard, unpickling, usage
 from .pickler_state import PicklerState, ResourceReducer
 from .split_pickles import Call as Call
 from .unpickling import INTRINSIC, MAIN, received
 from .usage import CACHED, DISPATCHER
 
+# The type of Python 3.15's sentinels, or None. Like a class, a sentinel has a name and must stay one object.
+_SENTINEL: Any = getattr(builtins, "sentinel", None)
+
 # A worker receives a new version of a global of these types when the program redefines it.
-CODE_TYPES = (type, types.FunctionType, types.ModuleType, CACHED)
+CODE_TYPES: tuple[type, ...] = (type, types.FunctionType, types.ModuleType, CACHED, *filter(None, [_SENTINEL]))
 
 # Functions that are known to be importable, which saves much of the time that a tiny call takes.
 _IN_EVERY_CALL = frozenset({unpickling.in_main, unpickling.mapped, unpickling.star_mapped})
@@ -78,7 +82,10 @@ class Packer(cloudpickle.Pickler, PicklerState):  # type: ignore[misc]
             return NotImplemented
         if obj is types.CodeType:
             return unpickling.in_module, ("types", "CodeType")
-        if kind is types.FunctionType or kind is CACHED or issubclass(kind, type):
+        if kind is deferred.LAZY_IMPORT:
+            return unpickling.same, (obj.resolve(),)
+        is_own_sentinel = kind is _SENTINEL and name_in_main(obj)
+        if kind is types.FunctionType or kind is CACHED or issubclass(kind, type) or is_own_sentinel:
             name = name_in_main(obj)
             if name and self.by_name(name):
                 self.uses[name.partition(".")[0]] = None
@@ -93,6 +100,8 @@ class Packer(cloudpickle.Pickler, PicklerState):  # type: ignore[misc]
             return unpickling.code, (marshal.dumps(obj),)  # cloudpickle would drop the file name
         if kind is types.CellType and id(obj) in self._cells:
             return unpickling.cell, ()  # the function fills it, which allows for recursion
+        if deferred.is_forward_reference(obj):
+            return deferred.reduce_forward_reference(obj)
         if kind is types.MethodType or kind is types.BuiltinMethodType:
             return imported.reduce_method(obj)
         reduce = self._resource_reducer_for(kind)
@@ -118,7 +127,9 @@ class Packer(cloudpickle.Pickler, PicklerState):  # type: ignore[misc]
         return self._known is None or name.partition(".")[0] in self._known
 
     def by_value(self, obj: Any) -> Any:
-        """Reduces a function or class that the receiver cannot import."""
+        """Reduces a function, class or sentinel that the receiver cannot import."""
+        if type(obj) is _SENTINEL:
+            return unpickling.sentinel, (obj.__name__, repr(obj)), None
         if isinstance(obj, type):
             return classes.reduce_ctypes(obj) or classes.correct(obj, super().reducer_override(obj))
         if type(obj) is CACHED:
@@ -162,7 +173,7 @@ class Packer(cloudpickle.Pickler, PicklerState):  # type: ignore[misc]
             "__dict__": f.__dict__,
             "__defaults__": f.__defaults__,
             "__kwdefaults__": f.__kwdefaults__,
-            "__annotations__": _annotations(f),
+            "__annotations__": deferred.annotations_of(f),
             "__doc__": f.__doc__,
             "__qualname__": f.__qualname__,
             "__module__": f.__module__,
@@ -221,7 +232,7 @@ def name_in_main(obj: Any) -> str:
     """Returns the qualified name under which the main module has a function or class, or ""."""
     if getattr(obj, "__module__", None) != MAIN:
         return ""
-    name = getattr(obj, "__qualname__", "")
+    name = obj.__name__ if type(obj) is _SENTINEL else getattr(obj, "__qualname__", "")
     return name if _lookup(sys.modules[MAIN], name) is obj else ""
 
 
@@ -240,13 +251,6 @@ def _lookup(module: Any, name: str) -> Any:
     for part in rest.split(".") if rest else ():
         value = getattr(value, part, None)
     return value
-
-
-def _annotations(f: types.FunctionType) -> dict[str, Any]:
-    try:
-        return f.__annotations__
-    except Exception:  # Python 3.14 evaluates them here, and a name may be undefined
-        return {}
 
 
 def _contents(cell: Any) -> tuple[Any, ...]:

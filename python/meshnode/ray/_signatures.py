@@ -6,6 +6,8 @@ import functools
 import inspect
 from typing import Any, Optional
 
+from .._pickling import deferred
+
 # The name and kind of each parameter, and whether it has a default; None if they are unknown. Handles
 # and durable actors store these, so they are plain data.
 Parameters = Optional[tuple[tuple[str, int, bool], ...]]
@@ -34,7 +36,7 @@ def check(name: str, parameters: Parameters, args: Any, kwargs: Any) -> None:
 @functools.lru_cache
 def _describe(function: Any, bound: bool, code: Any) -> Parameters:
     """code is part of the key, because autoreload replaces it."""
-    found = list(inspect.signature(function, follow_wrapped=False).parameters.values())
+    found = list(deferred.signature(function, follow_wrapped=False).parameters.values())
     if bound and found and found[0].kind in _POSITIONAL:
         del found[0]
     return tuple((p.name, int(p.kind), p.default is not p.empty) for p in found)

@@ -7,6 +7,7 @@ import functools
 import inspect
 from typing import Any, Callable
 
+from ..._pickling import deferred
 from .. import _unsupported
 from . import _checked, _nodes, _plans, _schemas, _statements, _unchecked
 from ._columns import Column, column_of, columns_of, flattened, value_of
@@ -24,7 +25,7 @@ _SQL_NAMES = {
 
 
 def _lambda(function: Callable[..., Any]) -> Node:
-    names = [f"_p{_plans.number()}" for _ in inspect.signature(function).parameters]
+    names = [f"_p{_plans.number()}" for _ in deferred.signature(function).parameters]
     return Node("lambda", names, (value_of(function(*(Column(Node("column", (name,))) for name in names))),))
 
 
