@@ -8,7 +8,7 @@ import unittest
 
 from isolated import MeshTest
 
-# Prints whether a pool, a job and the cache give the results of a local run, which comes last so that it resolves nothing.
+# Prints whether a pool, a job and the cache agree with a local run. That comes last, or it would resolve everything.
 COMPARE = """
 with meshnode.Pool(1) as pool:
     got = [pool.map(f, [1, 2]), list(meshnode.submit(f, [1, 2]).results())]
