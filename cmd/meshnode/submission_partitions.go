@@ -35,7 +35,7 @@ func (f *partitionsFlag) Set(text string) error {
 	}
 	n, err := strconv.ParseInt(text, 0, strconv.IntSize) // in any base, like other integer flags
 	if err != nil {
-		return errors.New("must be a whole number or auto")
+		return errors.New("must be an integer or auto")
 	}
 	*f = partitionsFlag{n: int(n)}
 	return nil

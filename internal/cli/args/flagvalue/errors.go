@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -26,20 +25,7 @@ func Explain(cmd *cobra.Command, err error) error {
 	if near := similarFlag(cmd, err); near != "" {
 		return fmt.Errorf("%w; did you mean --%s?", err, near)
 	}
-	return Simplify(err)
-}
-
-// Simplify replaces a strconv error with the kind of value that the flag expects.
-func Simplify(err error) error {
-	bad, ok := errors.AsType[*strconv.NumError](err)
-	if !ok {
-		return err
-	}
-	before := strings.TrimSuffix(err.Error(), bad.Error())
-	if bad.Func == "ParseBool" {
-		return errors.New(before + "must be true or false")
-	}
-	return errors.New(before + "must be a whole number")
+	return err
 }
 
 // Unknown returns the flag that a parsing error reports as unknown, as --NAME or -N, or else "".

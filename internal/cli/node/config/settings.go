@@ -9,7 +9,6 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"github.com/meshnode/meshnode/internal/cli/args/flagvalue"
 	"github.com/meshnode/meshnode/internal/cli/node/nodefile"
 )
 
@@ -86,7 +85,7 @@ func (s *Settings) Apply(flags *pflag.FlagSet, check func() error) error {
 		}
 		for _, value := range setting.Values {
 			if err := flags.Set(setting.Name, value); err != nil {
-				return s.file.SettingError(setting, flagvalue.Simplify(err))
+				return s.file.SettingError(setting, err)
 			}
 			s.applied = append(s.applied, Argument{Name: setting.Name, Value: value})
 		}
