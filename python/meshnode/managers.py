@@ -148,6 +148,9 @@ class DictProxy(_Container):
     def __iter__(self) -> Iterator[Any]:
         yield from self._callmethod("keys")
 
+    def __reversed__(self) -> Iterator[Any]:
+        yield from reversed(self._callmethod("keys"))
+
 
 @_forwarding(
     "__len__ __contains__ __and__ __or__ __sub__ __xor__ __le__ __lt__ __ge__ __gt__ add clear copy difference "

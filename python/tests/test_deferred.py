@@ -20,6 +20,8 @@ print(got == [want] * 3 or (got, want))
 OWN = {
     "double.py": "def of(x): return 2 * x",
     "indirect.py": "lazy import double\ndef of(x): return double.of(x)",
+    "settings.py": "OPTIONS = {'scale': 1}\ndef scaled(x): return OPTIONS['scale'] * x",
+    "broken.py": "raise RuntimeError('there is no GPU')",
     "package/__init__.py": "",
     "package/triple.py": "def of(x): return 3 * x",
 }
@@ -40,11 +42,60 @@ class TestDeferred(MeshTest):
 
     def test_lazy_imports(self) -> None:
         self.compare("""
-            lazy import indirect, missing, package.triple, xml.dom.minidom
+            lazy import broken, indirect, missing, package.triple, xml.dom.minidom
             lazy from fractions import Fraction
             def f(x):
                 tag = xml.dom.minidom.parseString("<a/>").firstChild.tagName
-                return indirect.of(x), package.triple.of(x), Fraction(x, 2), tag, x or missing.name
+                return indirect.of(x), package.triple.of(x), Fraction(x, 2), tag, x or missing.name or broken.name
+        """)
+
+    def test_lazily_imported_object_is_that_of_its_module(self) -> None:
+        output, _ = self.run_program("""
+            lazy from settings import OPTIONS, scaled
+            def start():
+                OPTIONS["scale"] = 10
+            with meshnode.Pool(1, start) as pool:
+                print(pool.map(scaled, [1, 2]))
+        """)
+        self.assertEqual(output, ["[10, 20]"])
+
+    def test_cache_when_all_imports_are_lazy(self) -> None:
+        (self.project / "cached.py").write_text("import meshnode\nprint(meshnode.cache(lambda x: x + 1)(1))")
+        source = 'os.execv(sys.prefix + "/bin/python", [sys.prefix + "/bin/python", "-Xlazy_imports=all", "cached.py"])'
+        self.assertEqual(self.run_program(source)[0], ["2"])
+
+    def test_rdd(self) -> None:
+        output, _ = self.run_program("""
+            import dataclasses
+            from meshnode.spark import SparkContext
+            lazy import package.triple
+            @dataclasses.dataclass
+            class Link:
+                following: Link | None = None
+            class Plain:
+                size: int
+            def f(x):
+                return package.triple.of(x), Link().following, list(Plain.__annotations__)
+            print(SparkContext().parallelize([1], 1).map(f).collect())
+        """)
+        self.assertEqual(output, ["[(3, None, ['size'])]"])
+
+    def test_aliases_and_wrappers(self) -> None:
+        self.compare("""
+            import functools, typing
+            type Tree = int | list[Tree]
+            type Unknown = list[Undefined]
+            class Pair(typing.NamedTuple):
+                left: int
+            class Table:
+                @functools.cache
+                def look_up(self, x: int):
+                    return x
+            def identity[T](x: T, y: "Name" | None = None):
+                return x
+            def f(x: Tree, y: Unknown = None):
+                is_recursive = Tree.__value__.__args__[1].__args__[0] is Tree
+                return is_recursive, Pair(x), Table().look_up(identity(x)), len(identity.__type_params__)
         """)
 
     def test_sentinels(self) -> None:
@@ -80,6 +131,30 @@ class TestDeferred(MeshTest):
         self.assertEqual(self.run_program(source.format("str"))[0], ["3 str"])
         (self.project / "package" / "triple.py").write_text("def of(x): return 30 * x")
         self.assertEqual(self.run_program(source.format("str"))[0], ["30 str"])
+
+    def test_edits_of_types_invalidate_the_cache(self) -> None:
+        for definition, expression in (
+            ("type Alias = {}", "Alias.__value__"),
+            ("def g(x: {}): pass", 'typing.get_type_hints(g)["x"]'),
+            ("class Box[T = {}]: pass", "Box.__type_params__[0].__default__"),
+        ):
+            source = f"import typing\n{definition}\nprint(meshnode.cache(lambda: {expression}.__name__)())"
+            with self.subTest(definition):
+                self.assertEqual([self.run_program(source.format(t))[0] for t in ("int", "str")], [["int"], ["str"]])
+
+    def test_file_that_a_frozendict_names_is_an_input(self) -> None:
+        source = """
+            import ctypes
+            NAMES = frozendict(input="data.bin")
+            def access():
+                return ctypes.CDLL(None).access(NAMES["input"].encode(), os.X_OK)
+            print(meshnode.cache(access)())
+        """
+        (self.project / "data.bin").write_text("first")
+        self.assertEqual(self.run_program(source)[0], ["-1"])
+        (self.project / "data.bin").write_text("second")
+        (self.project / "data.bin").chmod(0o700)
+        self.assertEqual(self.run_program(source)[0], ["0"])
 
 
 if __name__ == "__main__":

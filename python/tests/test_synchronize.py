@@ -170,6 +170,10 @@ class TestManager(SharedObjectTest):
             self.start(append_to_inner, outer).join(LIMIT)
             self.assertEqual(list(outer["inner"]), [1])
 
+    def test_reversed_dict_yields_its_keys(self) -> None:
+        with meshnode.Manager() as manager:
+            self.assertEqual(list(reversed(manager.dict({0: "x", 1: "y"}))), [1, 0])
+
     def test_shutdown(self) -> None:
         with meshnode.Manager() as manager:
             items = manager.list([1])

@@ -33,7 +33,7 @@ _SCALARS = frozenset({type(None), type(...), bool, int, float, complex, str, byt
 # Attributes of classes and modules that depend on where and how they were loaded.
 _BOOKKEEPING = re.compile(
     r"__(dict|weakref|doc|module|slotnames|firstlineno|static_attributes|annotat\w+|abstractmethods|builtins|cached"
-    r"|file|loader|spec|path|warningregistry)__|_abc_impl|_value2member_map_"
+    r"|classdictcell|file|loader|spec|path|warningregistry)__|_abc_impl|_value2member_map_"
     r"|__(pydantic_(core_schema|validator|serializer|parent_namespace|setattr_handlers|complete)|signature)__"
 )
 
@@ -75,6 +75,8 @@ class Hasher:
         self._names: collections.Counter[str] = collections.Counter()
         self._waiting: list[tuple[str, Any, frozenset[str]]] = []  # definitions that have only a label so far
         self._libraries: set[str] = set()
+        self._functions: list[types.FunctionType] = []  # the program's own whose annotations have not counted yet
+        self._reads_annotations = False  # whether any of the program's functions does
 
     def digest(self, values: Iterable[tuple[str, Any]]) -> bytes:
         """Returns the digest of values, each with a description. It raises UnhashableError."""
@@ -82,7 +84,7 @@ class Hasher:
         definitions = []
         while self._waiting:
             label, definition, self._ignore = self._waiting.pop()
-            members = self._members(definition)
+            members = self._members(definition) + self._annotations()
             definitions.append(_join(label, *(_join(n, self._described(f"{n} of {label}", v)) for n, v in members)))
         self.parts["the installed packages"] = (packages := package_digests.of(self._libraries)).hex()
         return _join("all", *parts, *sorted(definitions), packages)
@@ -146,7 +148,17 @@ class Hasher:
         if kind in (types.GetSetDescriptorType, types.MemberDescriptorType):
             return "attribute", value.__objclass__, value.__name__
         if kind is TypeVar:
-            return "type variable", value.__name__, value.__bound__, value.__constraints__
+            return (
+                "type variable",
+                value.__name__,
+                value.__bound__,
+                value.__constraints__,
+                *references.default_of(value),
+            )
+        if deferred.is_alias(value) and not self._is_library(value.__module__):
+            return "type alias", value.__name__, value.__type_params__, deferred.value_of_alias(value)
+        if kind.__name__ == "sentinel" and not self._is_library(value.__module__):
+            return kind, value.__module__, value.__name__, repr(value)
         if deferred.is_forward_reference(value):
             return "forward reference", value.__forward_arg__
         if kind is usage.CACHED:
@@ -240,7 +252,16 @@ class Hasher:
                 )
             found += references.globals_of(f, self._ignore)
             found += self._imports(f)
+            self._functions.append(f)
+            self._reads_annotations |= references.reads_annotations(f)
         return [(name, value) for name, value in found if name not in self._ignore]
+
+    def _annotations(self) -> list[tuple[str, Any]]:
+        """Returns the annotations of the functions so far, once each. They count only if some code may read them."""
+        if not self._reads_annotations:
+            return []
+        functions, self._functions = self._functions, []
+        return [(f"the annotations of {f.__qualname__}", deferred.annotations_of(f)) for f in functions]
 
     def _imports(self, f: types.FunctionType) -> list[tuple[str, Any]]:
         """Returns what a function imports when it runs. Only the program's own modules are imported here."""

@@ -20,7 +20,7 @@ from typing import Any
 
 from .._files import lookups
 from .._packages import modules
-from .._pickling import fingerprints, usage
+from .._pickling import deferred, fingerprints, usage
 from .._system import variables
 from .._system.machine import working_directory
 from . import inputs
@@ -133,6 +133,7 @@ def _texts(value: Any, depth: int) -> Iterator[str]:
             yield from re.findall(r"'([^'\s]*[./][^'\s]*)", text)  # as in SQL
     elif depth and not issubclass(kind, (type, types.FunctionType, types.ModuleType)) and fingerprints.is_plain(value):
         parts = value.co_consts if kind is types.CodeType else value
+        parts = dict(parts) if kind.__name__ == "frozendict" else parts
         parts = parts if isinstance(parts, (dict, list, tuple, set, frozenset)) else getattr(parts, "__dict__", ())
         for part in itertools.islice(parts.values() if isinstance(parts, dict) else parts, _MAX_ITEMS):
             yield from _texts(part, depth - 1)
@@ -271,6 +272,8 @@ _EVENTS = frozenset((*lookups.EVENTS, *_SPAWNING))
 def install() -> None:
     """Begins to observe this process."""
     modules.library_directories()  # the observers need them, and finding them reads variables
+    for module in (sys.modules[__name__], lookups, modules, variables, inputs, usage):
+        deferred.load_imports(vars(module), [(name,) for name in vars(module)])  # with -X lazy_imports=all
     sys.addaudithook(_audit)
     lookups.shared_read = shared
     lookups.wrap_stat(_stat, always=True)

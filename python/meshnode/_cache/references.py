@@ -18,6 +18,9 @@ _DYNAMIC_NAMES = frozenset({"import_module", "__globals__", "f_globals", "__subc
 # Methods such as DataFrame.query look up the globals that a string names.
 _EVALUATING = frozenset({"query", "eval", "evaluate", "from_formula", "dmatrices", "get_type_hints"})
 
+# With these, code reads the annotations of functions.
+_INSPECTING = frozenset({"get_type_hints", "get_annotations", "__annotations__", "signature"})
+
 
 def essence(code: types.CodeType) -> tuple[Any, ...]:
     """Returns what determines the behavior of code, without its file and line numbers."""
@@ -30,6 +33,11 @@ def defaults(f: types.FunctionType) -> list[tuple[str, Any]]:
     """Returns the parameters of a function that have default values, with those values."""
     positional = f.__code__.co_varnames[: f.__code__.co_argcount]
     return [*zip(reversed(positional), reversed(f.__defaults__ or ())), *(f.__kwdefaults__ or {}).items()]
+
+
+def default_of(variable: Any) -> tuple[Any, ...]:
+    """Returns the default of a type variable, if it has one."""
+    return (variable.__default__,) if hasattr(variable, "has_default") and variable.has_default() else ()
 
 
 def closure(f: types.FunctionType) -> Iterator[tuple[str, Any]]:
@@ -54,11 +62,15 @@ def globals_of(f: types.FunctionType, ignore: Container[str]) -> Iterator[tuple[
             yield ".".join(path[:length]), value
 
 
+def reads_annotations(f: types.FunctionType) -> bool:
+    return not _INSPECTING.isdisjoint(usage.of(f.__code__).names)
+
+
 def imported(value: Any) -> Any:
     """Returns a value, or what it imports if it is a lazy import."""
     try:
         return deferred.resolved(value)
-    except ImportError:
+    except Exception:  # the function may never get that far
         return "missing"
 
 

@@ -14,8 +14,6 @@ import sys
 from collections.abc import Iterator
 from typing import Any, Callable, NamedTuple
 
-from . import deferred
-
 # Attributes of an enum member that the enum machinery sets.
 _MEMBER_OWN = {"_value_", "_name_", "__objclass__", "_sort_order_", "_inverted_"}
 
@@ -52,8 +50,6 @@ def correct(cls: type, reduced: Any) -> Any:
         args = (*args[:3], namespace, *args[4:])
         # Setting _fields_ on a ctypes structure creates its field descriptors again.
         attributes = {name: value for name, value in attributes.items() if type(value).__name__ != "CField"}
-    if vars(cls).get("__annotate_func__"):  # which cloudpickle drops, and with it the annotations
-        attributes = {**attributes, "__annotations__": deferred.annotations_of(cls)}
     state = set_state, (attributes, slots), members
     return _create, (create, args, type(cls), cls.__bases__), state, None, None, _fill
 

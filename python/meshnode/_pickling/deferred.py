@@ -1,4 +1,4 @@
-"""What Python evaluates only on first use: annotations since 3.14, and lazy imports since 3.15.
+"""What Python evaluates only on first use: type aliases, annotations since 3.14, and lazy imports since 3.15.
 
 Such a value refers to its whole module, so it cannot be sent or hashed as it is. It is evaluated first.
 """
@@ -6,6 +6,7 @@ Such a value refers to its whole module, so it cannot be sent or hashed as it is
 from __future__ import annotations
 
 import contextlib
+import functools
 import sys
 import types
 from collections.abc import Iterable, Mapping
@@ -23,7 +24,7 @@ def load_imports(namespace: Mapping[str, Any], paths: Iterable[tuple[str, ...]])
     if LAZY_IMPORT is None:
         return
     for root, *attributes in paths:
-        with contextlib.suppress(ImportError):  # the code may never get that far
+        with contextlib.suppress(Exception):  # the code may never get that far
             value = resolved(namespace.get(root))
             for attribute in attributes:
                 if not isinstance(value, types.ModuleType):
@@ -31,8 +32,18 @@ def load_imports(namespace: Mapping[str, Any], paths: Iterable[tuple[str, ...]])
                 value = _attribute(value, attribute)
 
 
+def bind_imports(paths: Iterable[tuple[str, ...]]) -> None:
+    """Is like load_imports for the main module, and also replaces its lazy globals with what they stand for."""
+    main = sys.modules["__main__"]
+    for path in paths:
+        load_imports(vars(main), [path])
+        if type(vars(main).get(path[0])) is LAZY_IMPORT:
+            with contextlib.suppress(Exception):
+                getattr(main, path[0])
+
+
 def resolved(value: Any) -> Any:
-    """Returns what a lazy import stands for, and any other value unchanged. It may raise ImportError."""
+    """Returns what a lazy import stands for, and any other value unchanged. The import may raise anything."""
     return value.resolve() if type(value) is LAZY_IMPORT else value
 
 
@@ -53,17 +64,73 @@ def annotations_of(owner: Any) -> dict[str, Any]:
 
     import annotationlib  # imported late, since few annotations need it
 
-    return annotationlib.get_annotations(owner, format=annotationlib.Format.FORWARDREF)
+    with contextlib.suppress(Exception):
+        return annotationlib.get_annotations(owner, format=annotationlib.Format.FORWARDREF)
+    return {}  # nobody can read them, as with "Name" | None
+
+
+def is_alias(value: Any) -> bool:
+    """Reports whether a value was made by a type statement."""
+    return type(value).__name__ == "TypeAliasType"
+
+
+def value_of_alias(alias: Any) -> Any:
+    """Returns what a type alias stands for. A name that is undefined becomes a ForwardRef."""
+    if sys.version_info < (3, 14):
+        return alias.__value__
+    with contextlib.suppress(NameError):
+        return alias.__value__
+
+    import annotationlib
+
+    return annotationlib.call_evaluate_function(alias.evaluate_value, annotationlib.Format.FORWARDREF)
+
+
+def alias(name: str, holder: list[Any]) -> Any:
+    """Returns a type alias of the main module. It reads holder[0] on first use, so that it can refer to itself."""
+    namespace = {"__name__": "__main__", "_holder": holder}
+    exec(f"type {name} = _holder[0]", namespace)
+    return namespace[name]
 
 
 def is_forward_reference(value: Any) -> bool:
     return type(value) is getattr(sys.modules.get("annotationlib"), "ForwardRef", None)
 
 
-def reduce_forward_reference(reference: Any) -> Any:
-    """Reduces a ForwardRef to its text and its module, without the namespaces in which it was created."""
-    module = reference.__forward_module__ or getattr(reference.__owner__, "__module__", None)
-    return _forward_reference, (type(reference), reference.__forward_arg__, module, reference.__forward_is_class__)
+def reduce(obj: Any) -> Any:
+    """Reduces a lazy import, a ForwardRef or an __annotate__ function, or returns NotImplemented."""
+    if type(obj) is LAZY_IMPORT:
+        return _same, (obj.resolve(),)
+    if is_forward_reference(obj):
+        module = obj.__forward_module__ or getattr(obj.__owner__, "__module__", None)
+        return _forward_reference, (type(obj), obj.__forward_arg__, module, obj.__forward_is_class__)
+    if type(obj) is types.FunctionType and obj.__name__ == "__annotate__":  # which update_wrapper copies
+        return functools.partial, (_evaluated, _call_annotate(obj))
+    return NotImplemented
+
+
+def with_annotations(cls: type, reduced: Any) -> Any:
+    """Adds a class's annotations to the reduce value from cloudpickle, which drops them unless they have been used."""
+    if not isinstance(reduced, tuple) or len(reduced) != 6 or not vars(cls).get("__annotate_func__"):
+        return reduced
+    create, args, (attributes, slots), *rest = reduced
+    return create, args, ({**attributes, "__annotations__": annotations_of(cls)}, slots), *rest
+
+
+def _call_annotate(annotate: Any) -> dict[str, Any]:
+    def owner() -> None:
+        pass
+
+    owner.__annotate__ = annotate  # type: ignore[attr-defined, unused-ignore]
+    return annotations_of(owner)
+
+
+def _same(value: Any) -> Any:
+    return value
+
+
+def _evaluated(annotations: dict[str, Any], format: int) -> dict[str, Any]:
+    return dict(annotations)
 
 
 def _forward_reference(kind: Any, text: str, module: str | None, is_class: bool) -> Any:
@@ -76,7 +143,9 @@ def signature(function: Any, follow_wrapped: bool = True) -> inspect.Signature:
 
     if sys.version_info < (3, 14):
         return inspect.signature(function, follow_wrapped=follow_wrapped)
+    with contextlib.suppress(Exception):
+        return inspect.signature(function, follow_wrapped=follow_wrapped)
 
     from annotationlib import Format
 
-    return inspect.signature(function, follow_wrapped=follow_wrapped, annotation_format=Format.FORWARDREF)
+    return inspect.signature(function, follow_wrapped=follow_wrapped, annotation_format=Format.STRING)

@@ -17,7 +17,7 @@ import types
 import weakref
 from typing import Any, Callable, NamedTuple
 
-from . import fingerprints, imported, unpickling
+from . import deferred, fingerprints, imported, unpickling
 from .messages import resource_reducer_for
 from .split_pickles import SplitPickle, Writer
 from .values import CODE_TYPES, Call, Packer, Reducer, name_in_main
@@ -118,6 +118,7 @@ class _SnapshotPacker(Packer):
         self._undefined = undefined
         self._singletons: Callable[[type], dict[int, imported.Home]] = functools.cache(imported.singletons)
         self._references: dict[int, Call] = {}
+        self._holders: dict[int, list[Any]] = {}  # the value of each type alias, by its ID
         self.defined: set[int] = set()  # the functions and classes that this snapshot contains
         self.refers: set[int] = set()
         buffer_callback = file.buffer if isinstance(file, Writer) else None
@@ -177,8 +178,8 @@ class _SnapshotPacker(Packer):
         reduced = obj.__reduce_ex__(pickle.HIGHEST_PROTOCOL)
         if not isinstance(reduced, str):
             return reduced
-        if kind.__name__ == "TypeAliasType":
-            return functools.partial(kind, type_params=obj.__type_params__), (obj.__name__, obj.__value__)
+        if deferred.is_alias(obj):
+            return self._reduce_alias(obj)
         try:
             object.__new__(kind)
             return object.__new__, (kind,), vars(obj)
@@ -186,6 +187,14 @@ class _SnapshotPacker(Packer):
             if obj is self._root:
                 raise pickle.PicklingError(f"a {kind.__name__} can be pickled only by name") from None
             return reduced
+
+    def _reduce_alias(self, alias: Any) -> Any:
+        kind: Any = type(alias)
+        name, value = alias.__name__, deferred.value_of_alias(alias)
+        is_statement = kind.__module__ == "typing" and name.isidentifier()  # and not of typing_extensions
+        if alias.__type_params__ or not is_statement:
+            return functools.partial(kind, type_params=alias.__type_params__), (name, value)
+        return deferred.alias, (name, self._holders.setdefault(id(alias), [value]))  # one list ends the recursion
 
     def by_name(self, name: str) -> bool:
         root = name.partition(".")[0]

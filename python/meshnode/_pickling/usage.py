@@ -137,7 +137,7 @@ def submodules(f: types.FunctionType) -> list[str]:
     deferred.load_imports(f.__globals__, usage.paths)
     for name in usage.globals:
         package = None
-        with contextlib.suppress(ImportError):
+        with contextlib.suppress(Exception):
             package = deferred.resolved(f.__globals__.get(name))
         if isinstance(package, types.ModuleType) and hasattr(package, "__path__"):
             prefix = package.__name__ + "."

@@ -82,8 +82,8 @@ class Packer(cloudpickle.Pickler, PicklerState):  # type: ignore[misc]
             return NotImplemented
         if obj is types.CodeType:
             return unpickling.in_module, ("types", "CodeType")
-        if kind is deferred.LAZY_IMPORT:
-            return unpickling.same, (obj.resolve(),)
+        if (reduced := deferred.reduce(obj)) is not NotImplemented:
+            return reduced
         is_own_sentinel = kind is _SENTINEL and name_in_main(obj)
         if kind is types.FunctionType or kind is CACHED or issubclass(kind, type) or is_own_sentinel:
             name = name_in_main(obj)
@@ -100,8 +100,6 @@ class Packer(cloudpickle.Pickler, PicklerState):  # type: ignore[misc]
             return unpickling.code, (marshal.dumps(obj),)  # cloudpickle would drop the file name
         if kind is types.CellType and id(obj) in self._cells:
             return unpickling.cell, ()  # the function fills it, which allows for recursion
-        if deferred.is_forward_reference(obj):
-            return deferred.reduce_forward_reference(obj)
         if kind is types.MethodType or kind is types.BuiltinMethodType:
             return imported.reduce_method(obj)
         reduce = self._resource_reducer_for(kind)
@@ -131,7 +129,9 @@ class Packer(cloudpickle.Pickler, PicklerState):  # type: ignore[misc]
         if type(obj) is _SENTINEL:
             return unpickling.sentinel, (obj.__name__, repr(obj)), None
         if isinstance(obj, type):
-            return classes.reduce_ctypes(obj) or classes.correct(obj, super().reducer_override(obj))
+            if reduced := classes.reduce_ctypes(obj):
+                return reduced
+            return classes.correct(obj, deferred.with_annotations(obj, super().reducer_override(obj)))
         if type(obj) is CACHED:
             own = {name: vars(obj)[name] for name in vars(usage.watch_clears(obj)) if name != "cache_parameters"}
             return unpickling.cached, (obj.__wrapped__, obj.cache_parameters()), own
@@ -178,6 +178,8 @@ class Packer(cloudpickle.Pickler, PicklerState):  # type: ignore[misc]
             "__qualname__": f.__qualname__,
             "__module__": f.__module__,
         }
+        if parameters := getattr(f, "__type_params__", ()):
+            attributes["__type_params__"] = parameters
         state = attributes, [_contents(cell) for cell in cells], usage.submodules(f)
         return unpickling.function, (f.__code__, home, f.__name__, cells), state, None, None, unpickling.fill
 

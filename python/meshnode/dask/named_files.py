@@ -98,6 +98,8 @@ def _contents(call: Any) -> Iterator[Any]:
 def _parts(obj: Any) -> Any:
     if isinstance(obj, types.FunctionType):
         return obj.__closure__ or ()
+    if type(obj).__name__ == "frozendict":
+        return obj.values()
     if isinstance(obj, _CONTAINERS) or str(type(obj).__module__).partition(".")[0] in _PACKAGES:
         return gc.get_referents(obj)
     return ()

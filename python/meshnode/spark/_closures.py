@@ -16,7 +16,7 @@ from typing import Any, Callable, NamedTuple
 
 import cloudpickle
 
-from .._pickling import usage
+from .._pickling import deferred, usage
 from .accumulators import Accumulator
 from .broadcast import Broadcast
 
@@ -105,6 +105,10 @@ class _Pickler(cloudpickle.Pickler):  # type: ignore[misc]
 
     def reducer_override(self, obj: Any) -> Any:
         kind = type(obj)
+        if (reduced := deferred.reduce(obj)) is not NotImplemented:
+            return reduced
+        if kind is types.FunctionType and deferred.LAZY_IMPORT and obj.__module__ == "__main__":
+            deferred.bind_imports(usage.of(obj.__code__).paths)
         if kind is types.CodeType:
             if obj.co_filename.startswith(_PACKAGE):
                 obj = obj.replace(co_filename="meshnode/spark/" + os.path.basename(obj.co_filename))
@@ -127,6 +131,7 @@ class _Pickler(cloudpickle.Pickler):  # type: ignore[misc]
             self._needs.accumulates = True
         elif isinstance(obj, type):
             _sent_classes.add(obj)
+            return deferred.with_annotations(obj, super().reducer_override(obj))
         return super().reducer_override(obj)
 
 
