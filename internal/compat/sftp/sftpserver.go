@@ -23,7 +23,7 @@ func ServeIfChild() {
 		attach.EnableSFTP()
 		return
 	}
-	if err := serve(os.Stdin, os.Stdout); err != nil && !errors.Is(err, io.EOF) {
+	if err := serve(os.Stdin, os.Stdout); !errors.Is(err, io.EOF) {
 		fmt.Fprintf(os.Stderr, "meshnode: serving SFTP: %v\n", err)
 		os.Exit(1)
 	}

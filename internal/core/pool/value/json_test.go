@@ -144,7 +144,6 @@ func TestEveryReleaseOfGoSendsTheSameBytes(t *testing.T) {
 		P *map[any]int
 	}
 	type embedding struct {
-		//lint:ignore SA5008 only Go 1.27 knows this option
 		M map[string]int `json:",embed"`
 	}
 	type formatted struct {

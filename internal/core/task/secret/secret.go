@@ -71,6 +71,7 @@ func recipientOf(id peer.ID) (age.Recipient, error) {
 	if err != nil {
 		return nil, err
 	}
+	//lint:ignore SA1019 a node's ID is its only public key, and released nodes decrypt no other format
 	return agessh.NewEd25519Recipient(public)
 }
 
