@@ -114,7 +114,8 @@ func TestCheckpointDirectory(t *testing.T) {
 	})
 
 	t.Run("a restart names the limit", func(t *testing.T) {
-		a.expect(t.TempDir(), 143, "time limit of 100ms; starting attempt 2", "submit", "--wait", "--timeout", "100ms", "--retries", "2", "--", "sleep 600")
+		a.expect(t.TempDir(), 143, "time limit of 100ms", "submit", "--wait", "--name", "limited", "--timeout", "100ms", "--retries", "2", "--", "sleep 600")
+		a.shows("time limit of 100ms; starting attempt 2", "job", "logs", "limited") // the first attempt may end before --wait follows it
 	})
 
 	t.Run("none", func(t *testing.T) {

@@ -15,6 +15,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/meshnode/meshnode/internal/base/lifetime"
 )
 
 const (
@@ -55,7 +57,18 @@ func newMachine(t *testing.T) *machine {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return &machine{t: t, dir: t.TempDir(), bin: bin}
+	m := &machine{t: t, dir: t.TempDir(), bin: bin}
+	t.Cleanup(m.awaitChildren)
+	return m
+}
+
+// awaitChildren gives the children of killed nodes time to exit. They may still write to the directory that is removed next.
+func (m *machine) awaitChildren() {
+	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
+	defer cancel()
+	lifetime.Poll(ctx, 20*time.Millisecond, func() bool {
+		return countProcesses(func(exe string) bool { return filepath.Dir(exe) == m.dir }) == 0
+	})
 }
 
 var testBinary = sync.OnceValues(func() (string, error) {
@@ -277,13 +290,15 @@ func (m *machine) meets(nodes ...*process) {
 // processes counts the node and its children, which all run its copy of the binary. It returns 0
 // without /proc.
 func (p *process) processes() int {
-	exes, err := filepath.Glob("/proc/[0-9]*/exe")
-	if err != nil {
-		p.t.Fatal(err)
-	}
+	return countProcesses(func(exe string) bool { return exe == p.bin })
+}
+
+// countProcesses counts the processes whose executable matches.
+func countProcesses(match func(exe string) bool) int {
+	links, _ := filepath.Glob("/proc/[0-9]*/exe") // the pattern is valid
 	n := 0
-	for _, exe := range exes {
-		if target, err := os.Readlink(exe); err == nil && target == p.bin {
+	for _, link := range links {
+		if exe, err := os.Readlink(link); err == nil && match(exe) {
 			n++
 		}
 	}
