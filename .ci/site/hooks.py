@@ -25,7 +25,7 @@ ROOT_PAGES = {"README.md": "index.md", "CONTRIBUTING.md": "contributing.md", "be
 # The scripts that the theme would otherwise load from another host, and their files in node_modules.
 MERMAID = "assets/mermaid.js"
 SCRIPTS = {
-    MERMAID: "@mermaid-js/tiny/dist/mermaid.tiny.js",
+    MERMAID: "@mermaid-js/tiny/dist/mermaid.tiny.js",  # version 12 is unreadable in the dark theme
     "assets/iframe-worker.js": "iframe-worker/shim/index.js",
 }
 

@@ -28,8 +28,8 @@ func Python(t testing.TB, modules ...string) string {
 // interpreter311 is the environment variable that selects the result of Python311. The default is python3.11.
 const interpreter311 = "MESHNODE_TEST_PYTHON311"
 
-// Python311 returns a Python 3.11 with cloudpickle, to load functions that such a Python has pickled. It calls NotRun if
-// there is none.
+// Python311 returns a Python 3.11 with cloudpickle, to load functions that such a Python has pickled. Without one, it
+// calls NotRun.
 func Python311(t testing.TB) string {
 	t.Helper()
 	python := cmp.Or(os.Getenv(interpreter311), "python3.11")

@@ -66,7 +66,7 @@ def annotations_of(owner: Any) -> dict[str, Any]:
 
     with contextlib.suppress(Exception):
         return annotationlib.get_annotations(owner, format=annotationlib.Format.FORWARDREF)
-    return {}  # nobody can read them, as with "Name" | None
+    return {}  # they cannot be evaluated, as with "Name" | None
 
 
 def is_alias(value: Any) -> bool:

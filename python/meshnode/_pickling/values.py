@@ -85,7 +85,8 @@ class Packer(cloudpickle.Pickler, PicklerState):  # type: ignore[misc]
         if (reduced := deferred.reduce(obj)) is not NotImplemented:
             return reduced
         is_own_sentinel = kind is _SENTINEL and name_in_main(obj)
-        if kind is types.FunctionType or kind is CACHED or issubclass(kind, type) or is_own_sentinel:
+        is_function = kind is types.FunctionType or kind is CACHED
+        if is_function or issubclass(kind, type) or is_own_sentinel:
             name = name_in_main(obj)
             if name and self.by_name(name):
                 self.uses[name.partition(".")[0]] = None
