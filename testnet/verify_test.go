@@ -87,7 +87,8 @@ func TestSpotCheckCost(t *testing.T) {
 	simulate(t, testnet.Config{Nodes: 5, Funcs: briefCopy(&runs)}, func(t *testing.T, net *testnet.Net) {
 		st := runVerified(t, net, tasks, protocol.Policy{SpotCheck: 0.05})
 		t.Logf("%d receipts for %d tasks; %d runs of the program for %d inputs", st.Executions, st.Total, runs.Load(), tasks)
-		if 100*st.Executions < 105*st.Total || 100*st.Executions > 108*st.Total || 100*runs.Load() > 108*tasks {
+		checked := st.Executions - st.Total // which leaves out the final concat, if the sample has it
+		if 100*checked < 5*tasks || 100*checked > 8*tasks || 100*runs.Load() > 108*tasks {
 			t.Error("a spot check of 5% must cost from 5% to 8%")
 		}
 	})
