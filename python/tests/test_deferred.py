@@ -72,7 +72,7 @@ class TestDeferred(MeshTest):
             @dataclasses.dataclass
             class Link:
                 following: Link | None = None
-            class Plain:
+            class Plain[**P]:
                 size: int
             def f(x):
                 return package.triple.of(x), Link().following, list(Plain.__annotations__)
@@ -96,6 +96,29 @@ class TestDeferred(MeshTest):
             def f(x: Tree, y: Unknown = None):
                 is_recursive = Tree.__value__.__args__[1].__args__[0] is Tree
                 return is_recursive, Pair(x), Table().look_up(identity(x)), len(identity.__type_params__)
+        """)
+
+    def test_type_parameters(self) -> None:
+        self.compare("""
+            import functools, typing
+            from collections.abc import Callable
+            Out = typing.TypeVar("Out", bound=int, covariant=True, default=bool)
+            Rest = typing.ParamSpec("Rest", default=[int])
+            def doubled[**P, R: Undefined](g: Callable[P, R]) -> Callable[P, R]:
+                @functools.wraps(g)
+                def wrapper(*args: P.args, **kwargs: P.kwargs) -> R:
+                    return 2 * g(*args, **kwargs)
+                return wrapper
+            class Node[T: Node, Text: (str, bytes) = str, **P = [str], *Ts = *tuple[int, ...]]:
+                pass
+            class Box[T = int]:
+                pass
+            def f(x):
+                own, text, *others = Node.__type_params__
+                declared = own.__bound__ is Node, text.__constraints__, [repr(p.__default__) for p in others]
+                constructed = Out.__bound__, Out.__covariant__, Out.__default__, Rest.__default__
+                box = repr(Box.__type_params__), Box.__parameters__[0].__default__
+                return doubled(abs)(x), box, declared, constructed
         """)
 
     def test_sentinels(self) -> None:
@@ -137,6 +160,8 @@ class TestDeferred(MeshTest):
             ("type Alias = {}", "Alias.__value__"),
             ("def g(x: {}): pass", 'typing.get_type_hints(g)["x"]'),
             ("class Box[T = {}]: pass", "Box.__type_params__[0].__default__"),
+            ("class Box[**P = [{}]]: pass", "Box.__type_params__[0].__default__[0]"),
+            ("def g[T: {}](): pass", "g.__type_params__[0].__bound__"),
         ):
             source = f"import typing\n{definition}\nprint(meshnode.cache(lambda: {expression}.__name__)())"
             with self.subTest(definition):

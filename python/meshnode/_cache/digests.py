@@ -24,7 +24,7 @@ from typing import Any, TypeVar
 
 from .._aliases import first_path
 from .._files import lookups
-from .._pickling import deferred, usage
+from .._pickling import deferred, type_parameters, usage
 from . import array_digests, package_digests, references
 
 # marshal's version 2 encodes these types by value alone.
@@ -147,16 +147,13 @@ class Hasher:
             return references.essence(value)
         if kind in (types.GetSetDescriptorType, types.MemberDescriptorType):
             return "attribute", value.__objclass__, value.__name__
-        if kind is TypeVar:
-            return (
-                "type variable",
-                value.__name__,
-                value.__bound__,
-                value.__constraints__,
-                *references.default_of(value),
-            )
+        if type_parameters.is_parameter(value):
+            given = type_parameters.arguments_of(value)
+            default = [given["default"]] if "default" in given else []
+            label = "type variable" if kind is TypeVar else kind.__name__
+            return label, value.__name__, given.get("bound"), given.get("constraints", ()), *default
         if deferred.is_alias(value) and not self._is_library(value.__module__):
-            return "type alias", value.__name__, value.__type_params__, deferred.value_of_alias(value)
+            return "type alias", value.__name__, value.__type_params__, deferred.value_of(value, "value")
         if kind.__name__ == "sentinel" and not self._is_library(value.__module__):
             return kind, value.__module__, value.__name__, repr(value)
         if deferred.is_forward_reference(value):
@@ -261,7 +258,12 @@ class Hasher:
         if not self._reads_annotations:
             return []
         functions, self._functions = self._functions, []
-        return [(f"the annotations of {f.__qualname__}", deferred.annotations_of(f)) for f in functions]
+        found: list[tuple[str, Any]] = []
+        for f in functions:
+            found.append((f"the annotations of {f.__qualname__}", deferred.annotations_of(f)))
+            if parameters := getattr(f, "__type_params__", ()):
+                found.append((f"the type parameters of {f.__qualname__}", parameters))
+        return found
 
     def _imports(self, f: types.FunctionType) -> list[tuple[str, Any]]:
         """Returns what a function imports when it runs. Only the program's own modules are imported here."""

@@ -19,7 +19,7 @@ _DYNAMIC_NAMES = frozenset({"import_module", "__globals__", "f_globals", "__subc
 _EVALUATING = frozenset({"query", "eval", "evaluate", "from_formula", "dmatrices", "get_type_hints"})
 
 # With these, code reads the annotations of functions.
-_INSPECTING = frozenset({"get_type_hints", "get_annotations", "__annotations__", "signature"})
+_INSPECTING = frozenset({"get_type_hints", "get_annotations", "__annotations__", "__type_params__", "signature"})
 
 
 def essence(code: types.CodeType) -> tuple[Any, ...]:
@@ -33,11 +33,6 @@ def defaults(f: types.FunctionType) -> list[tuple[str, Any]]:
     """Returns the parameters of a function that have default values, with those values."""
     positional = f.__code__.co_varnames[: f.__code__.co_argcount]
     return [*zip(reversed(positional), reversed(f.__defaults__ or ())), *(f.__kwdefaults__ or {}).items()]
-
-
-def default_of(variable: Any) -> tuple[Any, ...]:
-    """Returns the default of a type variable, if it has one."""
-    return (variable.__default__,) if hasattr(variable, "has_default") and variable.has_default() else ()
 
 
 def closure(f: types.FunctionType) -> Iterator[tuple[str, Any]]:

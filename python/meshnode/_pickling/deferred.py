@@ -74,16 +74,19 @@ def is_alias(value: Any) -> bool:
     return type(value).__name__ == "TypeAliasType"
 
 
-def value_of_alias(alias: Any) -> Any:
-    """Returns what a type alias stands for. A name that is undefined becomes a ForwardRef."""
+def value_of(owner: Any, part: str) -> Any:
+    """Returns the "value" of an alias, or a part such as the "bound" of a type parameter.
+
+    A name that is undefined becomes a ForwardRef.
+    """
     if sys.version_info < (3, 14):
-        return alias.__value__
+        return getattr(owner, f"__{part}__")
     with contextlib.suppress(NameError):
-        return alias.__value__
+        return getattr(owner, f"__{part}__")
 
     import annotationlib
 
-    return annotationlib.call_evaluate_function(alias.evaluate_value, annotationlib.Format.FORWARDREF)
+    return annotationlib.call_evaluate_function(getattr(owner, f"evaluate_{part}"), annotationlib.Format.FORWARDREF)
 
 
 def alias(name: str, holder: list[Any]) -> Any:

@@ -21,7 +21,7 @@ from typing import Any, Callable, Optional
 
 import cloudpickle
 
-from . import classes, deferred, imported, standard, unpickling, usage
+from . import classes, deferred, imported, standard, type_parameters, unpickling, usage
 from .pickler_state import PicklerState, ResourceReducer
 from .split_pickles import Call as Call
 from .unpickling import INTRINSIC, MAIN, received
@@ -83,6 +83,8 @@ class Packer(cloudpickle.Pickler, PicklerState):  # type: ignore[misc]
         if obj is types.CodeType:
             return unpickling.in_module, ("types", "CodeType")
         if (reduced := deferred.reduce(obj)) is not NotImplemented:
+            return reduced
+        if (reduced := type_parameters.reduce(obj)) is not NotImplemented:
             return reduced
         is_own_sentinel = kind is _SENTINEL and name_in_main(obj)
         is_function = kind is types.FunctionType or kind is CACHED

@@ -16,7 +16,7 @@ from typing import Any, Callable, NamedTuple
 
 import cloudpickle
 
-from .._pickling import deferred, usage
+from .._pickling import deferred, type_parameters, usage
 from .accumulators import Accumulator
 from .broadcast import Broadcast
 
@@ -106,6 +106,8 @@ class _Pickler(cloudpickle.Pickler):  # type: ignore[misc]
     def reducer_override(self, obj: Any) -> Any:
         kind = type(obj)
         if (reduced := deferred.reduce(obj)) is not NotImplemented:
+            return reduced
+        if (reduced := type_parameters.reduce(obj)) is not NotImplemented:
             return reduced
         if kind is types.FunctionType and deferred.LAZY_IMPORT and obj.__module__ == "__main__":
             deferred.bind_imports(usage.of(obj.__code__).paths)
