@@ -277,8 +277,8 @@ mkdir -p build/root/bin && cd build && echo 1.0 >root/version
 for name in sh bash env cat chmod ln mkdir mktemp rm touch uname; do cp "$(which $name)" root/bin; done
 tar -C / -c --exclude=site-packages --exclude=test --exclude='config-*' ".$1" ".$2" | tar -x -C root
 ln -s "$1" root/bin/python3 && ln -s "$1" root/bin/python
-find "$2"/lib-dynload "$4" -name '*.so' | xargs ldd root/bin/* | grep -o '/[^ ]* (' | tr -d ' (' | sort -u |
-    grep -v "^$4" | xargs cp --parents -t root
+find "$2"/lib-dynload "$4" -name '*.so' | xargs ldd "$1" root/bin/* | grep -o '/[^ ]* (' | tr -d ' (' |
+    xargs realpath --no-symlinks | sort -u | grep -v "^$4" | xargs cp --parents -t root
 tar -C root -cf layer.tar . && rm -r root
 layers='{"diff_ids": ["sha256:'$(sha256sum <layer.tar | cut -c-64)'"]}'
 echo '{"os": "linux", "architecture": "'$3'", "config": {"Env": ["PATH=/bin"]}, "rootfs": '$layers'}' >config.json
@@ -367,8 +367,9 @@ class TestSnakemake(OnMesh):
 class TestContainers(OnMesh):
     def test_rules_run_in_their_image(self) -> None:
         project = self.project("container", CONTAINER, {"version.py": VERSION})
-        where = "import os, sys; print(os.path.realpath(sys.executable), os.path.dirname(os.__file__), sys.prefix)"
-        python, library, prefix = subprocess.check_output([PYTHON, "-c", where], text=True).split()
+        where = "import os, sys; print(sys.executable, os.path.dirname(os.__file__), sys.prefix)"
+        paths = subprocess.check_output([PYTHON, "-c", where], text=True).split()
+        python, library, prefix = map(os.path.realpath, paths)  # the image lacks links, such as those of pyenv
         labels = json.loads(self.meshnode("peer", "ls", "--json"))[0]["platform"]
         (arch,) = (label.removeprefix("arch=") for label in labels if label.startswith("arch="))
         subprocess.run(["sh", "-ec", SAVE_IMAGE, "save", python, library, arch, prefix], cwd=project, check=True)
