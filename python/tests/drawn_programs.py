@@ -118,7 +118,8 @@ STEPS: Mapping[str, Step] = {
     "namespace": Step("return NAME_all.x", "NAME_all = mp.Manager().Namespace()\nNAME_all.x = 1", "NAME_all.x = 2"),
     "standardmanager": Step(
         "NAME_all[i] = i",
-        "import multiprocessing\nNAME_all = multiprocessing.Manager().dict()",
+        # The default, forkserver, would run a program without a guard again.
+        "import multiprocessing\nNAME_all = multiprocessing.get_context('fork').Manager().dict()",
         after="sorted(NAME_all.items())",
         cause="(?i)manager",
     ),
