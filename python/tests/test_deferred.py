@@ -111,14 +111,15 @@ class TestDeferred(MeshTest):
                 return wrapper
             class Node[T: Node, Text: (str, bytes) = str, **P = [str], *Ts = *tuple[int, ...]]:
                 pass
-            class Box[T = int]:
+            class Box[T = int, U = Undefined]:
                 pass
+            type Vector[T] = list[T]
             def f(x):
                 own, text, *others = Node.__type_params__
                 declared = own.__bound__ is Node, text.__constraints__, [repr(p.__default__) for p in others]
                 constructed = Out.__bound__, Out.__covariant__, Out.__default__, Rest.__default__
                 box = repr(Box.__type_params__), Box.__parameters__[0].__default__
-                return doubled(abs)(x), box, declared, constructed
+                return doubled(abs)(x), box, declared, constructed, Vector[int]
         """)
 
     def test_sentinels(self) -> None:
@@ -162,6 +163,8 @@ class TestDeferred(MeshTest):
             ("class Box[T = {}]: pass", "Box.__type_params__[0].__default__"),
             ("class Box[**P = [{}]]: pass", "Box.__type_params__[0].__default__[0]"),
             ("def g[T: {}](): pass", "g.__type_params__[0].__bound__"),
+            ("def g[T: {}](): pass", 'getattr(g, "__type_params__")[0].__bound__'),
+            ('T = typing.TypeVar("T", covariant={} is int)', "(int if T.__covariant__ else str)"),
         ):
             source = f"import typing\n{definition}\nprint(meshnode.cache(lambda: {expression}.__name__)())"
             with self.subTest(definition):

@@ -369,7 +369,7 @@ class TestContainers(OnMesh):
         project = self.project("container", CONTAINER, {"version.py": VERSION})
         where = "import os, sys; print(sys.executable, os.path.dirname(os.__file__), sys.prefix)"
         paths = subprocess.check_output([PYTHON, "-c", where], text=True).split()
-        python, library, prefix = map(os.path.realpath, paths)  # the image lacks links, such as those of pyenv
+        python, library, prefix = map(os.path.realpath, paths)  # the image lacks symlinks such as pyenv's
         labels = json.loads(self.meshnode("peer", "ls", "--json"))[0]["platform"]
         (arch,) = (label.removeprefix("arch=") for label in labels if label.startswith("arch="))
         subprocess.run(["sh", "-ec", SAVE_IMAGE, "save", python, library, arch, prefix], cwd=project, check=True)

@@ -151,7 +151,8 @@ class Hasher:
             given = type_parameters.arguments_of(value)
             default = [given["default"]] if "default" in given else []
             label = "type variable" if kind is TypeVar else kind.__name__
-            return label, value.__name__, given.get("bound"), given.get("constraints", ()), *default
+            variances = [("variance", name) for name in type_parameters.variances_of(value)]
+            return label, value.__name__, given.get("bound"), given.get("constraints", ()), *default, *variances
         if deferred.is_alias(value) and not self._is_library(value.__module__):
             return "type alias", value.__name__, value.__type_params__, deferred.value_of(value, "value")
         if kind.__name__ == "sentinel" and not self._is_library(value.__module__):

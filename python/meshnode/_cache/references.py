@@ -19,7 +19,10 @@ _DYNAMIC_NAMES = frozenset({"import_module", "__globals__", "f_globals", "__subc
 _EVALUATING = frozenset({"query", "eval", "evaluate", "from_formula", "dmatrices", "get_type_hints"})
 
 # With these, code reads the annotations of functions.
-_INSPECTING = frozenset({"get_type_hints", "get_annotations", "__annotations__", "__type_params__", "signature"})
+_INSPECTING = frozenset({"get_type_hints", "get_annotations", "signature"})
+
+# These attributes do too, even if the code names them in a string, as with getattr.
+_TYPE_ATTRIBUTES = frozenset({"__annotations__", "__type_params__"})
 
 
 def essence(code: types.CodeType) -> tuple[Any, ...]:
@@ -58,7 +61,8 @@ def globals_of(f: types.FunctionType, ignore: Container[str]) -> Iterator[tuple[
 
 
 def reads_annotations(f: types.FunctionType) -> bool:
-    return not _INSPECTING.isdisjoint(usage.of(f.__code__).names)
+    used = usage.of(f.__code__)
+    return bool(_INSPECTING & used.names or _TYPE_ATTRIBUTES & (used.names | used.words))
 
 
 def imported(value: Any) -> Any:

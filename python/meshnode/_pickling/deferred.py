@@ -96,6 +96,16 @@ def alias(name: str, holder: list[Any]) -> Any:
     return namespace[name]
 
 
+def constructed_alias(kind: Any, name: str, value: Any, parameters: tuple[Any, ...]) -> Any:
+    """Returns a type alias of the main module. The constructor takes the alias's module from the calling function."""
+
+    def construct(kind: Any, name: str, value: Any, parameters: tuple[Any, ...]) -> Any:
+        return kind(name, value, type_params=parameters)
+
+    in_main = types.FunctionType(construct.__code__, {"__name__": "__main__"})
+    return in_main(kind, name, value, parameters)
+
+
 def is_forward_reference(value: Any) -> bool:
     return type(value) is getattr(sys.modules.get("annotationlib"), "ForwardRef", None)
 

@@ -193,7 +193,7 @@ class _SnapshotPacker(Packer):
         name, value = alias.__name__, deferred.value_of(alias, "value")
         is_statement = kind.__module__ == "typing" and name.isidentifier()  # and not of typing_extensions
         if alias.__type_params__ or not is_statement:
-            return functools.partial(kind, type_params=alias.__type_params__), (name, value)
+            return deferred.constructed_alias, (kind, name, value, alias.__type_params__)
         return deferred.alias, (name, self._holders.setdefault(id(alias), [value]))  # one list ends the recursion
 
     def by_name(self, name: str) -> bool:

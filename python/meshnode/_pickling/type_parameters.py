@@ -12,7 +12,7 @@ from typing import Any
 
 from . import deferred
 
-# What precedes the name of each kind in a list of type parameters.
+# The prefix of each kind in a declaration, for example ** for a ParamSpec.
 _STARS = {
     getattr(typing, name): stars
     for name, stars in {"TypeVar": "", "TypeVarTuple": "*", "ParamSpec": "**"}.items()
@@ -27,7 +27,7 @@ def is_parameter(value: Any) -> bool:
 
 
 def arguments_of(parameter: Any) -> dict[str, Any]:
-    """Returns those of "bound", "constraints" and "default" that a parameter has, with their values."""
+    """Returns a parameter's "bound", "constraints" and "default". It omits any that the parameter lacks."""
     found = {}
     if type(parameter) is typing.TypeVar:  # the other kinds accept a bound, but it means nothing
         if (bound := deferred.value_of(parameter, "bound")) is not None:
@@ -39,6 +39,13 @@ def arguments_of(parameter: Any) -> dict[str, Any]:
     return found
 
 
+def variances_of(parameter: Any) -> list[str]:
+    """Returns the variances that were passed to a parameter's constructor, for example ["covariant"]."""
+    if _is_declared(parameter):
+        return []
+    return [name for name in _VARIANCES if getattr(parameter, f"__{name}__", False)]
+
+
 def reduce(obj: Any) -> Any:
     """Reduces a type parameter that the receiver cannot import, or returns NotImplemented."""
     if not is_parameter(obj) or _is_exported(obj) or _is_backport(obj):
@@ -48,14 +55,19 @@ def reduce(obj: Any) -> Any:
 
     identity = _get_or_create_tracker_id(obj)  # so that a parameter that comes back is the original
     arguments = arguments_of(obj)
-    if obj.__module__ != "typing":
-        variances = {name: True for name in _VARIANCES if getattr(obj, f"__{name}__", False)}
+    if not _is_declared(obj):
+        variances = dict.fromkeys(variances_of(obj), True)
         return _construct, (identity, type(obj), obj.__name__, obj.__module__, arguments | variances)
 
     # The arguments may refer to the parameter, so they are loaded after it.
     holder: dict[str, Any] = {}
     declaration = _declaration(obj, arguments)
     return _declare, (identity, declaration, holder), (holder, arguments), None, None, _fill
+
+
+def _is_declared(parameter: Any) -> bool:
+    """Reports whether a parameter comes from syntax such as `def f[T]`. A constructor records its caller's module."""
+    return bool(parameter.__module__ == "typing")
 
 
 def _is_exported(parameter: Any) -> bool:
@@ -65,7 +77,9 @@ def _is_exported(parameter: Any) -> bool:
 
 def _is_backport(parameter: Any) -> bool:
     """Reports whether typing_extensions has added a default, which this Python's constructors would not accept."""
-    return hasattr(parameter, "__default__") and not hasattr(type(parameter), "has_default")
+    if hasattr(type(parameter), "has_default"):
+        return False  # reading its default could fail
+    return hasattr(parameter, "__default__")
 
 
 def _declaration(parameter: Any, arguments: dict[str, Any]) -> str:
