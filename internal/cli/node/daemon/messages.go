@@ -131,12 +131,12 @@ func startHint(home config.Home, o *Options, err error) error {
 	case errors.Is(err, node.ErrRemoved):
 		hint := "ask another admin for a new token (meshnode invite), and start again with --join TOKEN"
 		return clierr.WithStatus(cause.WithHint(err, hint), clierr.StatusRemoved)
-	case errors.Is(err, node.ErrInUse) && o.Config.AllowExec:
-		return cause.WithHint(err, "if that node refuses native commands, stop it ("+home.Command()+
-			" stop) and start it again with --allow-exec; or start a second node with another --dir")
 	case errors.Is(err, node.ErrInUse) && o.Config.Join != "":
 		return cause.WithHint(err, "to make that node join, stop it ("+home.Command()+
 			" stop) and repeat this command; or join with a second node in another --dir")
+	case errors.Is(err, node.ErrInUse) && (o.Config.AllowExec || o.Config.Sandbox != nil):
+		return cause.WithHint(err, "if that node refuses native commands, stop it ("+home.Command()+
+			" stop) and repeat this command; or start a second node with another --dir")
 	case errors.Is(err, node.ErrInUse):
 		return cause.WithHint(err, "talk to it with: "+home.Command()+" status; or start a second node with another --dir")
 	case errors.Is(err, storage.ErrDamaged):
