@@ -1,7 +1,6 @@
 package trash
 
 import (
-	"cmp"
 	"iter"
 	"path"
 	"slices"
@@ -190,9 +189,7 @@ func latestItems(items []Item) []Item {
 // latestOfEachPath returns one item of each path, the latest first.
 func latestOfEachPath(items []Item) (latest []Item) {
 	items = slices.Clone(items)
-	slices.SortStableFunc(items, func(a, b Item) int {
-		return cmp.Or(b.Removed.Compare(a.Removed), b.Info.ModTime.Compare(a.Info.ModTime))
-	})
+	slices.SortStableFunc(items, latestFirst)
 
 	seen := map[string]bool{}
 	for _, item := range items {

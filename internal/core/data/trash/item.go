@@ -128,6 +128,24 @@ func (i Item) isValid() bool {
 	return validPath && validKind && validAttributes
 }
 
+// latestFirst orders items by when they left the tree.
+//
+// Two items can have the same time, for example in a simulation. An overwrite is dated when it ends and a removal
+// when it begins, so the removal is then the later one.
+func latestFirst(a, b Item) int {
+	if order := b.Removed.Compare(a.Removed); order != 0 {
+		return order
+	}
+	switch {
+	case a.Replaced == b.Replaced:
+		return b.Info.ModTime.Compare(a.Info.ModTime)
+	case a.Replaced:
+		return 1
+	default:
+		return -1
+	}
+}
+
 // Expires returns when the item leaves the trash.
 func (i Item) Expires() time.Time { return i.Removed.Add(KeepFor) }
 

@@ -39,7 +39,9 @@ func (r *Removal) IsOverwrite() bool { return r.Items[0].Replaced }
 // empty directory. That directory takes in the series of removals from it that has led up to its own.
 func Group(items []Item) []*Removal {
 	all := groupRecursive(items)
-	slices.SortFunc(all, func(a, b *Removal) int { return cmp.Or(b.At.Compare(a.At), strings.Compare(a.Path, b.Path)) })
+	slices.SortFunc(all, func(a, b *Removal) int {
+		return cmp.Or(b.At.Compare(a.At), strings.Compare(a.Path, b.Path), latestFirst(a.Items[0], b.Items[0]))
+	})
 	all = joinInterrupted(all)
 
 	x := index{byParent: map[string][]*Removal{}, byPath: map[string][]*Removal{}}

@@ -45,6 +45,22 @@ func TestDecode(t *testing.T) {
 	}
 }
 
+func TestRemovalFollowsOverwriteOfSameInstant(t *testing.T) {
+	removed := itemAt(1, api.KindLink, "/a")
+	overwritten := removed
+	overwritten.Version, overwritten.Replaced = 2, true
+
+	for _, items := range [][]Item{{overwritten, removed}, {removed, overwritten}} {
+		removals := Group(items)
+		for _, id := range []string{"", removals[0].ID()} {
+			chosen := NewHistory(items, nil).Choose(Request{Path: "/a", Removals: removals, ID: id, Now: epoch})
+			if len(chosen) != 1 || chosen[0].Replaced {
+				t.Errorf("with the ID %q, a restore chooses %+v", id, chosen)
+			}
+		}
+	}
+}
+
 // TestGroup removes a directory entry by entry, as rm does in a mount.
 func TestGroup(t *testing.T) {
 	removals := Group([]Item{
