@@ -98,7 +98,7 @@ func (r removal) discard(ctx context.Context, e namespace.Entry) error {
 		item.Root = r.root
 		item.Replaced = r.replaced
 		item.Backup = r.root == "" && r.isBackup(ctx, e)
-		if err := r.addToTrash(ctx, item, writtenAt(e)); err != nil {
+		if err := r.addToTrash(ctx, item); err != nil {
 			return fmt.Errorf("moving it to the trash: %w", err)
 		}
 	}

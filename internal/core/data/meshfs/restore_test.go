@@ -284,6 +284,40 @@ func TestBurstKeepsTheVersionBeforeIt(t *testing.T) {
 	}
 }
 
+// TestRestoreAfterAFastClock has a node with a fast clock take out an old version. Another node then removes a new one.
+func TestRestoreAfterAFastClock(t *testing.T) {
+	cfg := newTree(t).cfg
+	slow := New(cfg)
+	cfg.Clock = func() time.Time { return time.Now().Add(50 * time.Second) }
+	fast := New(cfg)
+
+	ctx := t.Context()
+	for i, c := range []struct{ first, second string }{ // what each node removes; the fast one may only overwrite
+		{"", "/f"}, {"", "/"}, {"/f", "/f"}, {"/f", "/"}, {"/", "/f"}, {"/", "/"},
+	} {
+		root := fmt.Sprint("/", i)
+		check(t, fast.Mkdir(ctx, root, 0o755, false))
+		mustWrite(t, fast, root+"/f", "older")
+		if c.first != "" {
+			check(t, fast.Remove(ctx, root+c.first, true))
+			check(t, slow.Mkdir(ctx, root, 0o755, true))
+		}
+		mustWrite(t, fast, root+"/f", "new")
+		check(t, slow.Remove(ctx, root+c.second, true))
+
+		listed, err := slow.Trash(ctx, root)
+		check(t, err)
+		if len(listed) != 2 || listed[0].Bytes != int64(len("new")) {
+			t.Errorf("%+v: the trash lists %+v", c, listed)
+		}
+		_, err = slow.Restore(ctx, root+c.second, api.RestoreOptions{}, nil)
+		check(t, err)
+		if got := snapshot(t, slow, root)[root+"/f"]; got != "new" {
+			t.Errorf("%+v: the restored file holds %q", c, got)
+		}
+	}
+}
+
 func TestRestoreOfRenamedFiles(t *testing.T) {
 	people, _ := twoPeople(t)
 	tree, ctx, move := people[0], t.Context(), CopyOptions{Move: true}

@@ -1,12 +1,10 @@
 package meshfs
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/meshnode/meshnode/api"
@@ -20,11 +18,8 @@ import (
 // itemOf returns the item for an entry. Two operations that remove the same version write the same item.
 func itemOf(e namespace.Entry, removed time.Time) trash.Item {
 	dot := e.Versions[0].Dot
-	return trash.Item{Version: dot.Actor ^ uint64(dot.At), Info: e.Info, Removed: removed}
+	return trash.Item{Version: dot.Actor ^ uint64(dot.At), Info: e.Info, Removed: removed, Written: time.UnixMicro(dot.At)}
 }
-
-// writtenAt returns when an entry's version was written.
-func writtenAt(e namespace.Entry) time.Time { return time.UnixMicro(e.Versions[0].Dot.At) }
 
 // putInTrash writes the entry of an item or a mark.
 func (t *Tree) putInTrash(ctx context.Context, name protocol.EntryName, value []byte) error {
@@ -37,11 +32,11 @@ func (t *Tree) putInTrash(ctx context.Context, name protocol.EntryName, value []
 }
 
 // addToTrash writes an item, and drops an earlier one of its path if that has too many.
-func (t *Tree) addToTrash(ctx context.Context, item trash.Item, written time.Time) error {
+func (t *Tree) addToTrash(ctx context.Context, item trash.Item) error {
 	if err := t.putInTrash(ctx, item.Name(), item.Encode()); err != nil {
 		return err
 	}
-	if surplus, found := t.versions.Add(item, written); found {
+	if surplus, found := t.versions.Add(item); found {
 		t.logFailure(ctx, "failed to drop an old version from the trash", t.dropItem(ctx, surplus))
 	}
 	return nil
@@ -65,7 +60,7 @@ func (t *Tree) trashReplaced(ctx context.Context, earlier []namespace.Entry, sta
 		}
 		item := itemOf(e, t.cfg.Clock())
 		item.Replaced = true
-		if err := t.addToTrash(ctx, item, writtenAt(e)); err != nil {
+		if err := t.addToTrash(ctx, item); err != nil {
 			t.cfg.Logger.Warn("failed to keep the overwritten version of a file in the trash", "path", e.Info.Path, "error", err)
 		}
 	}
@@ -134,8 +129,7 @@ func (t *Tree) listTrash(ctx context.Context, pattern string, destructive bool) 
 	for _, removals := range byPath {
 		all = append(all, removals...)
 	}
-	slices.SortFunc(all, func(a, b *trash.Removal) int { return cmp.Or(b.At.Compare(a.At), strings.Compare(a.Path, b.Path)) })
-	return all, err
+	return trash.Sorted(all), err
 }
 
 // Trash lists the trash at and below a path or a pattern, the latest first.

@@ -186,21 +186,6 @@ func latestItems(items []Item) []Item {
 	return slices.DeleteFunc(latest, func(item Item) bool { return isUnder(path.Dir(item.Info.Path), files) })
 }
 
-// latestOfEachPath returns one item of each path, the latest first.
-func latestOfEachPath(items []Item) (latest []Item) {
-	items = slices.Clone(items)
-	slices.SortStableFunc(items, latestFirst)
-
-	seen := map[string]bool{}
-	for _, item := range items {
-		if name := item.Info.Path; !seen[name] {
-			seen[name] = true
-			latest = append(latest, item)
-		}
-	}
-	return latest
-}
-
 // isUnder reports whether a set has a clean path, or one above it.
 func isUnder(name string, set map[string]bool) bool {
 	for at := range upward(name) {

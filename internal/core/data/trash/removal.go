@@ -39,9 +39,7 @@ func (r *Removal) IsOverwrite() bool { return r.Items[0].Replaced }
 // empty directory. That directory takes in the series of removals from it that has led up to its own.
 func Group(items []Item) []*Removal {
 	all := groupRecursive(items)
-	slices.SortFunc(all, func(a, b *Removal) int {
-		return cmp.Or(b.At.Compare(a.At), strings.Compare(a.Path, b.Path), latestFirst(a.Items[0], b.Items[0]))
-	})
+	sortByTime(all)
 	all = joinInterrupted(all)
 
 	x := index{byParent: map[string][]*Removal{}, byPath: map[string][]*Removal{}}
@@ -56,7 +54,7 @@ func Group(items []Item) []*Removal {
 			x.complete(r)
 		}
 	}
-	return slices.DeleteFunc(all, func(r *Removal) bool { return r.taken })
+	return Sorted(slices.DeleteFunc(all, func(r *Removal) bool { return r.taken }))
 }
 
 // groupRecursive returns a removal for each recursive one, and for each other item.

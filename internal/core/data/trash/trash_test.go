@@ -22,7 +22,7 @@ func entryOf(i Item) *protocol.Entry { return &protocol.Entry{EntryName: i.Name(
 
 func TestDecode(t *testing.T) {
 	item := itemAt(1, api.KindLink, "/a/b")
-	item.Root, item.Info.Target = "/a", "c"
+	item.Root, item.Info.Target, item.Written = "/a", "c", epoch
 	if got, ok := Decode(entryOf(item), epoch); !ok || !reflect.DeepEqual(got, item) {
 		t.Errorf("got %+v, %v; want %+v", got, ok, item)
 	}
@@ -49,6 +49,7 @@ func TestRemovalFollowsOverwriteOfSameInstant(t *testing.T) {
 	removed := itemAt(1, api.KindLink, "/a")
 	overwritten := removed
 	overwritten.Version, overwritten.Replaced = 2, true
+	overwritten.Written, removed.Written = epoch, removed.Removed
 
 	for _, items := range [][]Item{{overwritten, removed}, {removed, overwritten}} {
 		removals := Group(items)
@@ -58,6 +59,16 @@ func TestRemovalFollowsOverwriteOfSameInstant(t *testing.T) {
 				t.Errorf("with the ID %q, a restore chooses %+v", id, chosen)
 			}
 		}
+	}
+}
+
+// TestVersionThatOutlastsALaterOne has two versions from the two sides of a partition.
+func TestVersionThatOutlastsALaterOne(t *testing.T) {
+	brief, lasting := itemAt(2, api.KindLink, "/a"), itemAt(3600, api.KindLink, "/a")
+	lasting.Written, brief.Written = epoch, epoch.Add(time.Second)
+
+	if first := Group([]Item{brief, lasting})[0]; !first.At.Equal(lasting.Removed) {
+		t.Errorf("the latest removal is %+v", first)
 	}
 }
 
@@ -93,9 +104,10 @@ func TestVersions(t *testing.T) {
 	for hour := range 72 {
 		item := itemAt(hour*3600, api.KindLink, "/plan")
 		item.Replaced = true
+		item.Written = item.Removed.Add(-time.Hour)
 		names[item.Name()] = hour
 		hours = append(hours, hour)
-		if surplus, found := v.Add(item, item.Removed.Add(-time.Hour)); found {
+		if surplus, found := v.Add(item); found {
 			hours = slices.DeleteFunc(hours, func(h int) bool { return h == names[surplus] })
 		}
 	}
