@@ -162,6 +162,9 @@ func startHint(home config.Home, o *Options, err error) error {
 	case o.Config.Join != "" && errors.Is(err, protocol.ErrExpired):
 		return cause.WithHint(err, "compare the clocks of this machine and the one that created the token; "+
 			"if both are right, create a new token there (meshnode invite)")
+	case errors.Is(err, protocol.ErrToken):
+		return cause.WithHint(err, "pass the whole token as one word; if you no longer have it, "+
+			"ask a member of the mesh for a fresh token (meshnode invite)")
 	case o.Config.Join != "":
 		return cause.WithHint(err, "ask a member of the mesh for a fresh token (meshnode invite)")
 	}
