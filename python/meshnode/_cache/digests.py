@@ -154,7 +154,7 @@ class Hasher:
             variances = [("variance", name) for name in type_parameters.variances_of(value)]
             return label, value.__name__, given.get("bound"), given.get("constraints", ()), *default, *variances
         if deferred.is_alias(value) and not self._is_library(value.__module__):
-            return "type alias", value.__name__, value.__type_params__, deferred.value_of(value, "value")
+            return "type alias", value.__name__, value.__type_params__, deferred.value_of(value)
         if kind.__name__ == "sentinel" and not self._is_library(value.__module__):
             return kind, value.__module__, value.__name__, repr(value)
         if deferred.is_forward_reference(value):

@@ -74,19 +74,21 @@ def is_alias(value: Any) -> bool:
     return type(value).__name__ == "TypeAliasType"
 
 
-def value_of(owner: Any, part: str) -> Any:
-    """Returns the "value" of an alias, or a part such as the "bound" of a type parameter.
+def value_of(alias: Any) -> Any:
+    """Returns what a type alias stands for. A name that is undefined becomes a ForwardRef."""
+    return evaluate(alias, "__value__", "evaluate_value")
 
-    A name that is undefined becomes a ForwardRef.
-    """
+
+def evaluate(owner: Any, attribute: str, evaluator: str) -> Any:
+    """Returns an attribute such as __bound__. If it has an undefined name, the evaluator makes that a ForwardRef."""
     if sys.version_info < (3, 14):
-        return getattr(owner, f"__{part}__")
+        return getattr(owner, attribute)
     with contextlib.suppress(NameError):
-        return getattr(owner, f"__{part}__")
+        return getattr(owner, attribute)
 
     import annotationlib
 
-    return annotationlib.call_evaluate_function(getattr(owner, f"evaluate_{part}"), annotationlib.Format.FORWARDREF)
+    return annotationlib.call_evaluate_function(getattr(owner, evaluator), annotationlib.Format.FORWARDREF)
 
 
 def alias(name: str, holder: list[Any]) -> Any:

@@ -190,7 +190,7 @@ class _SnapshotPacker(Packer):
 
     def _reduce_alias(self, alias: Any) -> Any:
         kind: Any = type(alias)
-        name, value = alias.__name__, deferred.value_of(alias, "value")
+        name, value = alias.__name__, deferred.value_of(alias)
         is_statement = kind.__module__ == "typing" and name.isidentifier()  # and not of typing_extensions
         if alias.__type_params__ or not is_statement:
             return deferred.constructed_alias, (kind, name, value, alias.__type_params__)

@@ -19,7 +19,12 @@ _STARS = {
     if hasattr(typing, name)
 }
 
-_VARIANCES = ("covariant", "contravariant", "infer_variance")
+# The attribute for each argument of a constructor that sets a variance.
+_VARIANCES = {
+    "covariant": "__covariant__",
+    "contravariant": "__contravariant__",
+    "infer_variance": "__infer_variance__",
+}
 
 
 def is_parameter(value: Any) -> bool:
@@ -30,12 +35,12 @@ def arguments_of(parameter: Any) -> dict[str, Any]:
     """Returns a parameter's "bound", "constraints" and "default". It omits any that the parameter lacks."""
     found = {}
     if type(parameter) is typing.TypeVar:  # the other kinds accept a bound, but it means nothing
-        if (bound := deferred.value_of(parameter, "bound")) is not None:
+        if (bound := deferred.evaluate(parameter, "__bound__", "evaluate_bound")) is not None:
             found["bound"] = bound
-        if constraints := deferred.value_of(parameter, "constraints"):
+        if constraints := deferred.evaluate(parameter, "__constraints__", "evaluate_constraints"):
             found["constraints"] = constraints
     if hasattr(parameter, "has_default") and parameter.has_default():
-        found["default"] = deferred.value_of(parameter, "default")
+        found["default"] = deferred.evaluate(parameter, "__default__", "evaluate_default")
     return found
 
 
@@ -43,7 +48,7 @@ def variances_of(parameter: Any) -> list[str]:
     """Returns the variances that were passed to a parameter's constructor, for example ["covariant"]."""
     if _is_declared(parameter):
         return []
-    return [name for name in _VARIANCES if getattr(parameter, f"__{name}__", False)]
+    return [name for name, attribute in _VARIANCES.items() if getattr(parameter, attribute, False)]
 
 
 def reduce(obj: Any) -> Any:
