@@ -3,46 +3,80 @@ package trash
 import (
 	"cmp"
 	"slices"
-	"sort"
 	"strings"
 	"time"
 )
 
-// maxSkew is how far apart the clocks of two nodes can be before one of them corrects its own.
+// maxSkew is the difference between two clocks that the order of versions tolerates. A node ignores a difference of
+// up to 30 seconds from most of its peers, so two nodes can be twice that far apart.
 const maxSkew = time.Minute
 
-// supersedes reports whether an item is a later version of its path than another item is.
+// sortVersions sorts the items of one path, the latest first.
 //
 // An item has the time of the node that removed it. If a node with a fast clock overwrites a file and another node
-// then removes the file, the older version has the later time. The times of the writes are in the right order, because
-// each write has seen the previous one. They only count within maxSkew: after a partition, a version that was
-// written earlier can outlast a later one.
-func (i Item) supersedes(other Item) bool {
-	isNewer := !other.Written.IsZero() && i.Written.After(other.Written)
-	return isNewer && other.Removed.Sub(i.Removed) <= maxSkew
+// then removes the file, the older version has the later time. Each write is dated after the writes that it has seen,
+// so items that left in quick succession are ordered by their writes. Items that left more than maxSkew apart are not:
+// after a partition, a version can outlast one that was written later.
+func sortVersions(items []*Item) {
+	slices.SortStableFunc(items, func(a, b *Item) int {
+		return cmp.Or(b.Removed.Compare(a.Removed), b.Info.ModTime.Compare(a.Info.ModTime))
+	})
+	for len(items) > 0 {
+		n := 1
+		for n < len(items) && inSuccession(items[n], items[n-1]) {
+			n++
+		}
+		slices.SortStableFunc(items[:n], func(a, b *Item) int { return b.Written.Compare(a.Written) })
+		items = items[n:]
+	}
+}
+
+// inSuccession reports whether the times of their writes decide the order of two items.
+func inSuccession(earlier, later *Item) bool {
+	hasWrites := !earlier.Written.IsZero() && !later.Written.IsZero()
+	return hasWrites && later.Removed.Sub(earlier.Removed) <= maxSkew
+}
+
+// latestOfEachPath returns the latest item of each path. The result is sorted by time, the latest first.
+func latestOfEachPath(items []Item) (latest []Item) {
+	byPath := map[string][]*Item{}
+	for i, item := range items {
+		byPath[item.Info.Path] = append(byPath[item.Info.Path], &items[i])
+	}
+	for _, versions := range byPath {
+		sortVersions(versions)
+		latest = append(latest, *versions[0])
+	}
+	slices.SortFunc(latest, func(a, b Item) int {
+		return cmp.Or(b.Removed.Compare(a.Removed), strings.Compare(a.Info.Path, b.Info.Path))
+	})
+	return latest
 }
 
 // Sorted returns removals in order, the latest first. That is the order of their times, except that a removal
-// precedes those whose items it supersedes.
+// follows the removals that have later versions of its paths.
 func Sorted(removals []*Removal) []*Removal {
 	removals = slices.Clone(removals)
 	sortByTime(removals)
+	later := successors(removals)
 
-	s := sorter{byPath: map[string][]part{}, visited: map[*Removal]bool{}}
-	for _, r := range removals {
-		for i := range r.Items {
-			item := &r.Items[i]
-			s.byPath[item.Info.Path] = append(s.byPath[item.Info.Path], part{item, r})
+	var sorted []*Removal
+	visited := map[*Removal]bool{}
+	var add func(r *Removal)
+	add = func(r *Removal) {
+		if visited[r] {
+			return
 		}
+		visited[r] = true // first, because two concurrent removals of a directory can succeed each other
+		for _, next := range later[r] {
+			add(next)
+		}
+		sorted = append(sorted, r)
 	}
-	for _, parts := range s.byPath {
-		slices.SortStableFunc(parts, func(a, b part) int { return b.item.Removed.Compare(a.item.Removed) })
-	}
-
 	for _, r := range removals {
-		s.add(r)
+		add(r)
 	}
-	return s.sorted
+	return sorted
 }
 
 // sortByTime sorts removals by their times alone, the latest first.
@@ -52,62 +86,27 @@ func sortByTime(removals []*Removal) {
 	})
 }
 
-// part is an item with its removal.
-type part struct {
-	item    *Item
-	removal *Removal
-}
-
-// sorter is the state of a call of Sorted.
-type sorter struct {
-	byPath  map[string][]part // by the time of the item, the latest first
-	visited map[*Removal]bool
-	sorted  []*Removal
-}
-
-// add appends a removal, and before it those that supersede it although their times are not later.
-func (s *sorter) add(r *Removal) {
-	if s.visited[r] {
-		return
-	}
-	s.visited[r] = true // first, because two concurrent removals of a directory can supersede each other
-
-	for _, item := range r.Items {
-		for _, other := range s.shortlyBefore(item) {
-			if other.item.supersedes(item) {
-				s.add(other.removal)
-			}
+// successors maps each removal to the removals that have the next versions of its paths, sorted by time.
+func successors(removals []*Removal) map[*Removal][]*Removal {
+	byPath := map[string][]*Item{}
+	owners := map[*Item]*Removal{}
+	for _, r := range removals {
+		for _, item := range latestOfEachPath(r.Items) {
+			byPath[item.Info.Path] = append(byPath[item.Info.Path], &item)
+			owners[&item] = r
 		}
 	}
-	s.sorted = append(s.sorted, r)
-}
 
-// shortlyBefore returns the parts at an item's path that have the item's time, or one at most maxSkew earlier.
-func (s *sorter) shortlyBefore(item Item) []part {
-	parts := s.byPath[item.Info.Path]
-	age := func(i int) time.Duration { return item.Removed.Sub(parts[i].item.Removed) }
-	from := sort.Search(len(parts), func(i int) bool { return age(i) >= 0 })
-	to := sort.Search(len(parts), func(i int) bool { return age(i) > maxSkew })
-	return parts[from:to]
-}
-
-// latestOfEachPath returns one item of each path, the latest first.
-func latestOfEachPath(items []Item) (latest []Item) {
-	items = slices.Clone(items)
-	slices.SortStableFunc(items, func(a, b Item) int {
-		return cmp.Or(b.Removed.Compare(a.Removed), b.Info.ModTime.Compare(a.Info.ModTime))
-	})
-
-	positions := map[string]int{}
-	for _, item := range items {
-		i, seen := positions[item.Info.Path]
-		switch {
-		case !seen:
-			positions[item.Info.Path] = len(latest)
-			latest = append(latest, item)
-		case item.supersedes(latest[i]):
-			latest[i] = item
+	later := map[*Removal][]*Removal{}
+	for _, versions := range byPath {
+		sortVersions(versions)
+		for i := 1; i < len(versions); i++ {
+			r, next := owners[versions[i]], owners[versions[i-1]]
+			later[r] = append(later[r], next)
 		}
 	}
-	return latest
+	for _, next := range later {
+		sortByTime(next)
+	}
+	return later
 }

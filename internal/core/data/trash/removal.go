@@ -54,7 +54,7 @@ func Group(items []Item) []*Removal {
 			x.complete(r)
 		}
 	}
-	return Sorted(slices.DeleteFunc(all, func(r *Removal) bool { return r.taken }))
+	return slices.DeleteFunc(all, func(r *Removal) bool { return r.taken })
 }
 
 // groupRecursive returns a removal for each recursive one, and for each other item.
@@ -135,8 +135,8 @@ func (x index) complete(dir *Removal) {
 	}
 }
 
-// Select returns the parts of some removals that are at or below a clean path, in the same order. If no part matches,
-// the path is a path.Match pattern. The result has a list for each path that the pattern matches.
+// Select returns the parts of some removals that are at or below a clean path, in the order of [Sorted]. If no part
+// matches, the path is a path.Match pattern. The result has a list for each path that the pattern matches.
 //
 // A caller that erases or replaces files is destructive. Brackets then count only beside * or ?.
 func Select(all []*Removal, pattern string, destructive bool) map[string][]*Removal {
@@ -176,6 +176,9 @@ func selectBy(all []*Removal, match func(name string) (top string, ok bool)) map
 			}
 			parts[top].Items = append(parts[top].Items, item)
 		}
+	}
+	for top, parts := range found {
+		found[top] = Sorted(parts)
 	}
 	return found
 }

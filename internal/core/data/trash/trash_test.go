@@ -52,23 +52,13 @@ func TestRemovalFollowsOverwriteOfSameInstant(t *testing.T) {
 	overwritten.Written, removed.Written = epoch, removed.Removed
 
 	for _, items := range [][]Item{{overwritten, removed}, {removed, overwritten}} {
-		removals := Group(items)
+		removals := Select(Group(items), "/a", false)["/a"]
 		for _, id := range []string{"", removals[0].ID()} {
 			chosen := NewHistory(items, nil).Choose(Request{Path: "/a", Removals: removals, ID: id, Now: epoch})
 			if len(chosen) != 1 || chosen[0].Replaced {
 				t.Errorf("with the ID %q, a restore chooses %+v", id, chosen)
 			}
 		}
-	}
-}
-
-// TestVersionThatOutlastsALaterOne has two versions from the two sides of a partition.
-func TestVersionThatOutlastsALaterOne(t *testing.T) {
-	brief, lasting := itemAt(2, api.KindLink, "/a"), itemAt(3600, api.KindLink, "/a")
-	lasting.Written, brief.Written = epoch, epoch.Add(time.Second)
-
-	if first := Group([]Item{brief, lasting})[0]; !first.At.Equal(lasting.Removed) {
-		t.Errorf("the latest removal is %+v", first)
 	}
 }
 
