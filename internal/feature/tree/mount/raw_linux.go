@@ -25,12 +25,12 @@ func (r rawFS) Flush(cancel <-chan struct{}, in *fuse.FlushIn) fuse.Status {
 	return unlocked
 }
 
-// Writev appends at the real end of the file. The kernel derives the offset for O_APPEND from its
+// Write appends at the real end of the file. The kernel derives the offset for O_APPEND from its
 // cached size, which is outdated after a lock has moved the file to a newer version.
-func (r rawFS) Writev(cancel <-chan struct{}, in *fuse.WriteIn, data [][]byte) (uint32, fuse.Status) {
+func (r rawFS) Write(cancel <-chan struct{}, in *fuse.WriteIn, data []byte) (uint32, fuse.Status) {
 	if in.Flags&syscall.O_APPEND != 0 && in.WriteFlags&fuse.WRITE_CACHE == 0 {
 		end := int64(treefs.AtEnd)
 		in.Offset = uint64(end)
 	}
-	return r.RawFileSystem.Writev(cancel, in, data)
+	return r.RawFileSystem.Write(cancel, in, data)
 }
