@@ -79,6 +79,11 @@ func TestFailureStopsTheOthers(t *testing.T) {
 	if !m.isMarked("term0") || !m.isMarked("term2") || len(r.files) != 2 {
 		t.Errorf("the others must get SIGTERM and return their files, which are %q", r.files)
 	}
+	for _, n := range m.nodes {
+		if !n.isIdle.Load() {
+			t.Errorf("the seat on node %s would object to the failure of its own attempt", n.name)
+		}
+	}
 	wantText(t, "the log", string(r.Log), "failed first:\n[rank 1] boom\n(rank 1 on node b: exit status 3)\n")
 }
 

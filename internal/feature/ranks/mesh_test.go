@@ -14,6 +14,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -73,6 +74,7 @@ type node struct {
 	declined  *protocol.Failure
 	streams   sync.Map // Stream -> true
 	isRefused bool     // it has no seat
+	isIdle    atomic.Bool
 }
 
 // result is an attempt as the first rank's task sees it.
@@ -275,6 +277,8 @@ func (n *node) RunSeat(_ context.Context, _ peer.ID, job protocol.CID, k protoco
 	n.declined = run(n.held, task.Work{Job: job, Task: k, Manifest: n.mesh.work.Manifest})
 	return nil
 }
+
+func (n *node) SetSeatIdle(_ protocol.CID, _ protocol.Key, idle bool) { n.isIdle.Store(idle) }
 
 type pipeStream struct {
 	net.Conn

@@ -61,6 +61,7 @@ func (st *seat) startRank(ctx context.Context, t table) *rank {
 	st.add(r)
 	go func() { // close waits for it
 		defer close(r.done)
+		st.Seats.SetSeatIdle(st.work.Job, st.work.Task, false)
 		err := r.join(ctx) // before the files are fetched, because the nodes wait for each other there
 		if err == nil {
 			err = st.execute(ctx, r)
@@ -70,6 +71,7 @@ func (st *seat) startRank(ctx context.Context, t table) *rank {
 			r.fault = faultOf(err)
 			end.Fault = r.fault
 		}
+		st.Seats.SetSeatIdle(st.work.Job, st.work.Task, true) // before the leader can report a failure
 		st.link.send(frameDone, protocol.Encode(end))
 	}()
 	return r

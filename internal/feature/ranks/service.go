@@ -26,6 +26,7 @@ type Seats interface {
 	ReturnAttempt(ctx context.Context, job protocol.CID, k protocol.Key) error
 	RunSeat(ctx context.Context, first peer.ID, job protocol.CID, k protocol.Key, attempt uint64,
 		run func(context.Context, task.Work) *protocol.Failure) error
+	SetSeatIdle(job protocol.CID, k protocol.Key, idle bool)
 }
 
 // Network connects a rank with the others of its attempt; see ranknet.Network.

@@ -84,10 +84,10 @@ func (w *Worker) Woke(now time.Time, slept time.Duration) {
 	}
 }
 
-// Live returns the tasks of a job that run here and have not been told to stop, including the seats of ranks.
+// Live returns the tasks of a job that run here and have not been told to stop, including unfinished ranks.
 func (w *Worker) Live(job protocol.CID) (tasks []protocol.Key) {
 	for i := range w.running {
-		if x := &w.running[i]; x.job == job && x.goesOn() {
+		if x := &w.running[i]; x.job == job && x.goesOn() && !x.isIdle() {
 			tasks = append(tasks, x.task)
 		}
 	}

@@ -54,6 +54,7 @@ type seat struct {
 	asked   time.Time // when the last request was received, or sent
 	held    bool      // its workItem has left the queue
 	inUse   bool      // the caller runs the rank
+	idle    bool      // see SetSeatIdle
 	lost    bool      // the attempt cannot start
 
 	// These are set only for the first rank.
@@ -73,6 +74,9 @@ type otherSeat struct {
 func (x *workItem) awaitsAnswers() bool {
 	return x.seat != nil && slices.ContainsFunc(x.seat.others, func(o otherSeat) bool { return !o.granted })
 }
+
+// isIdle reports whether the task is a later rank that has finished.
+func (x *workItem) isIdle() bool { return x.seat != nil && x.seat.idle }
 
 // isClaimed reports whether this node answers for the task to its coordinators.
 func (x *workItem) isClaimed() bool { return x.seat == nil || x.seat.first == "" }
@@ -286,6 +290,17 @@ func (w *Worker) Attempt(self peer.ID, job protocol.CID, k protocol.Key) (protoc
 		a.Nodes = append(a.Nodes, o.node)
 	}
 	return a, true
+}
+
+// SetSeatIdle records that a later rank has finished, or has started again. The caller reports a finish before it tells
+// the first rank's node.
+//
+// The seat stays in use until that node ends their stream, and the task's failure can arrive sooner. An idle seat is
+// not live, so it does not reopen the job for a failure of its own attempt.
+func (w *Worker) SetSeatIdle(job protocol.CID, k protocol.Key, idle bool) {
+	if st := w.seats.find(jobTask{job, k}); st != nil && st.first != "" {
+		st.idle = idle
+	}
 }
 
 // FirstRank returns the first rank's node of a task that has started a rank here, or "".

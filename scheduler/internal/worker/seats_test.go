@@ -88,6 +88,20 @@ func TestSeatBelongsToOneAttempt(t *testing.T) {
 	s.wantAnswer(noon, "first", 1, protocol.SeatRefused)
 }
 
+func TestIdleSeatIsNotLive(t *testing.T) {
+	s := newSeatBench(t)
+	s.reserve(noon, 1)
+	s.wantAnswer(noon, "first", 1, protocol.SeatHeld)
+	s.use(noon, "first", 1)
+	for _, idle := range []bool{false, true, false} {
+		s.SetSeatIdle(s.job, protocol.Key{}, idle)
+		if live := s.Live(s.job); (len(live) == 0) != idle {
+			t.Errorf("the seat is idle: %v, but the live tasks are %v", idle, live)
+		}
+		s.wantFree(false)
+	}
+}
+
 func TestOnlyUnusedSeatsEndByThemselves(t *testing.T) {
 	later := noon.Add(time.Second)
 	for name, c := range map[string]struct {

@@ -84,6 +84,12 @@ func (e *Engine) RunSeat(
 	return nil
 }
 
+// SetSeatIdle records that the rank in a seat of RunSeat has finished, or has started again; see
+// scheduler.Worker.SetSeatIdle. It ignores a first rank.
+func (e *Engine) SetSeatIdle(job protocol.CID, k protocol.Key, idle bool) {
+	e.loop.Do(e.Group.Context(), func(time.Time) { e.loop.worker.SetSeatIdle(job, k, idle) })
+}
+
 // stopSeat cancels the rank that RunSeat runs for a task, if there is one.
 func (l *loop) stopSeat(e scheduler.Stop) {
 	switch cancel := l.seated[jobTask{e.Job, e.Task}]; {
