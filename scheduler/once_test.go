@@ -30,9 +30,9 @@ func onceScenario(seed uint64) scenario {
 // job must end.
 func TestSimulationOnce(t *testing.T) {
 	t.Parallel()
-	var finals, lost atomic.Int64
-	n := replay.Seeds() / 3
-	one := eachSeed(t, n, onceScenario, func(c scenario) error {
+	var played, finals, lost atomic.Int64
+	one := eachSeed(t, replay.Seeds()/3, onceScenario, func(c scenario) error {
+		played.Add(1)
 		s := newSim(c)
 		if err := s.run(); err != nil {
 			return err
@@ -46,7 +46,8 @@ func TestSimulationOnce(t *testing.T) {
 		}
 		return nil
 	})
-	if !one && n >= 200 && (finals.Load() < int64(n)/5 || lost.Load() < int64(n)/20) {
+	n := played.Load() // -for may have stopped early
+	if !one && n >= 200 && (finals.Load() < n/5 || lost.Load() < n/20) {
 		t.Errorf("of %d jobs %d are final, and of %d something was lost: the scenarios test one of the two only", n, finals.Load(), lost.Load())
 	}
 	t.Logf("%d final, %d with something lost", finals.Load(), lost.Load())
