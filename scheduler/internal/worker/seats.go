@@ -298,7 +298,12 @@ func (w *Worker) Attempt(self peer.ID, job protocol.CID, k protocol.Key) (protoc
 // The seat stays in use until that node ends their stream, and the task's failure can arrive sooner. An idle seat is
 // not live, so it does not reopen the job for a failure of its own attempt.
 func (w *Worker) SetSeatIdle(job protocol.CID, k protocol.Key, idle bool) {
-	if st := w.seats.find(jobTask{job, k}); st != nil && st.first != "" {
+	w.seats.setIdle(jobTask{job, k}, idle)
+}
+
+// setIdle ignores the seat of a first rank, which is live until it has reported the task's end.
+func (s *seating) setIdle(of jobTask, idle bool) {
+	if st := s.find(of); st != nil && st.first != "" {
 		st.idle = idle
 	}
 }

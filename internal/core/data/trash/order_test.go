@@ -9,6 +9,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/meshnode/meshnode/api"
+	_ "github.com/meshnode/meshnode/internal/testkit/needs/needstest"
 )
 
 // choose returns the versions that a restore of a missing path brings back.
