@@ -88,6 +88,9 @@ type FileState struct {
 	Versions []FileVersion `cbor:"1,keyasint,omitempty"`
 	// Seen is the version vector: the latest known write of each actor, sorted by actor.
 	Seen []Dot `cbor:"2,keyasint,omitempty"`
+	// Changed is the time of the last change by the writer's logical clock, in microseconds since 1970.
+	// It only dates the trash. Earlier releases ignore it, and leave it zero when they write.
+	Changed int64 `cbor:"3,keyasint,omitempty"`
 }
 
 func byActor(d Dot, actor uint64) int { return cmp.Compare(d.Actor, actor) }
@@ -119,7 +122,7 @@ func (s *FileState) observe(d Dot) {
 // Join returns the state that includes every write of s and of o. It is commutative, associative
 // and idempotent.
 func (s FileState) Join(o FileState) FileState {
-	out := FileState{Seen: slices.Clone(s.Seen)}
+	out := FileState{Seen: slices.Clone(s.Seen), Changed: max(s.Changed, o.Changed)}
 	for _, d := range o.Seen {
 		out.observe(d)
 	}

@@ -12,8 +12,9 @@
 //     created again (orphans.go).
 //   - Concurrent versions are never discarded. They appear as conflict files.
 //
-// A removal or an overwrite puts the old version into the trash before it unpins that (trash.go). A restore
-// first makes a plan, and then changes only the paths in it (restore_plan.go).
+// A removal or an overwrite puts the old version into the trash before it unpins that (trash.go), with
+// a time that is in the order of events even if clocks differ (clock.go). A restore first makes a plan, and then
+// changes only the paths in it (restore_plan.go).
 //
 // Operations on several names, such as moving a directory, are not atomic.
 //

@@ -24,13 +24,13 @@ import (
 	"github.com/meshnode/meshnode/scheduler"
 )
 
-// alone adds what package entries needs to the membership of a single node.
-type alone struct{ *cluster.Cluster }
+// fixedMesh adds what package entries needs to a membership that never changes.
+type fixedMesh struct{ *cluster.Cluster }
 
-func (alone) MeshID() string                             { return "test" }
-func (alone) NameOf(peer.ID) string                      { return "test" }
-func (a alone) RolesAt(id peer.ID, _ time.Time) []string { return a.Roles(id) }
-func (a alone) Storing() ([]peer.ID, bool)               { return a.Alive(), true }
+func (fixedMesh) MeshID() string                             { return "test" }
+func (fixedMesh) NameOf(peer.ID) string                      { return "test" }
+func (a fixedMesh) RolesAt(id peer.ID, _ time.Time) []string { return a.Roles(id) }
+func (a fixedMesh) Storing() ([]peer.ID, bool)               { return a.Alive(), true }
 
 // nothingPending is the content.Pending of a node that has nowhere to copy content to.
 type nothingPending struct{}
@@ -40,19 +40,24 @@ func (nothingPending) Pinned(pins.Pin)                         {}
 func (nothingPending) Unpinned(pins.Pin)                       {}
 
 // newTree returns the tree of a node that is alone in its mesh. Its repairs do not run.
-func newTree(t *testing.T) (tree *Tree) {
-	clustertest.New(t, clustertest.Config{Setup: func(m *clustertest.Member) {
-		n, mesh := replicatest.Open(t, m), alone{m.Cluster}
+func newTree(t *testing.T) *Tree { return newTrees(t, time.Now)[0] }
+
+// newTrees is like newTree for a mesh that has a node for each clock.
+func newTrees(t *testing.T, clocks ...func() time.Time) []*Tree {
+	trees := make([]*Tree, len(clocks))
+	clustertest.New(t, clustertest.Config{Members: len(clocks), Setup: func(m *clustertest.Member) {
+		clock := clocks[m.Index]
+		n, mesh := replicatest.Open(t, m), fixedMesh{m.Cluster}
 		n.Serve()
 		names, err := entries.New(entries.Config{
 			Portables: func() scheduler.Portables { return nil }, Skipped: m.Cluster.WarnSkipped,
 			ID: m.ID, Boot: mesh.Boot(), Mesh: mesh, Region: mesh, Wire: m.Wire, Store: n.Store.Entries(), Logger: m.Logger,
-			Live: m.Cluster.Storing, Clock: time.Now, Over: m.Group.Err, Refused: m.Refused.Refuse,
+			Live: m.Cluster.Storing, Clock: clock, Over: m.Group.Err, Refused: m.Refused.Refuse,
 			MayWrite:   func(protocol.Space) error { return nil },
 			HandedOver: func(*protocol.Entry) {},
 			Stored: func(previous, record *protocol.Entry) {
 				if record.Space == protocol.SpaceFiles {
-					tree.Observe(previous, record)
+					trees[m.Index].Observe(previous, record)
 				}
 			},
 		})
@@ -63,12 +68,12 @@ func newTree(t *testing.T) (tree *Tree) {
 			Cluster: m.Cluster, Store: n.Store, Replicas: n.Replicas, Entries: names, Pending: nothingPending{},
 			Group: m.Group, Logger: m.Logger,
 		})
-		tree = New(Config{
+		trees[m.Index] = New(Config{
 			ID: m.ID, Entries: names, Content: files, Replicas: n.Replicas, Store: n.Store, Logger: m.Logger,
-			Storing: m.Cluster.Storing, Clock: time.Now, Changed: mesh.Changed, MayWrite: func() error { return nil },
+			Storing: m.Cluster.Storing, Clock: clock, Changed: mesh.Changed, MayWrite: func() error { return nil },
 		})
 	}})
-	return tree
+	return trees
 }
 
 func check(t rapid.TB, err error) {

@@ -29,7 +29,11 @@ func (t *Tree) lookup(ctx context.Context, clean string) (namespace.Entry, error
 	if err != nil {
 		return namespace.Entry{}, err
 	}
+	changed := t.clock.observe(stored)
 	current, _ := namespace.View(clean, stored.FileState())
+	if current != nil {
+		current.Changed = changed
+	}
 	if current == nil && clean == "/" { // the root has an entry only to record its time
 		return namespace.Entry{Key: "/", Info: api.FileInfo{Path: "/", Kind: api.KindFolder, Mode: 0o755}}, nil
 	}
@@ -86,7 +90,11 @@ func (t *Tree) children(ctx context.Context, clean string) ([]namespace.Entry, e
 			states[key] = e.FileState()
 		}
 	}
-	return namespace.Dir(states), nil
+	all := namespace.Dir(states)
+	for i, e := range all {
+		all[i].Changed = t.clock.observe(stored[e.Key])
+	}
+	return all, nil
 }
 
 func dirPrefix(clean string) string { return strings.TrimSuffix(clean, "/") + "/" }

@@ -51,16 +51,14 @@ func (t *Tree) Copy(ctx context.Context, from, to string, o CopyOptions) error {
 		}
 	}
 	e.Info.New = o.NoReplace
-	if err := (copier{t, o.Move}).entry(ctx, e, dst, false); err != nil {
+	if err := (copier{t: t, move: o.Move, source: src}).entry(ctx, e, dst, false); err != nil {
 		return err
 	}
 	if !o.Move {
 		return nil
 	}
 
-	if e.Info.Kind == api.KindFolder {
-		t.markLeft(ctx, e)
-	} else {
+	if e.Info.Kind != api.KindFolder {
 		t.renames.Add(e, dst, t.cfg.Clock())
 	}
 	t.touchParent(ctx, src)
@@ -88,8 +86,9 @@ func (t *Tree) checkCopy(ctx context.Context, dir api.FileInfo, dst string) erro
 
 // copier is one copy or move.
 type copier struct {
-	t    *Tree
-	move bool
+	t      *Tree
+	move   bool
+	source string // the path that the caller has named
 }
 
 // entry copies e to dst. With merge, a directory at dst is not an error.
@@ -157,8 +156,12 @@ func (c copier) dir(ctx context.Context, src namespace.Entry, dst string, merge 
 			break
 		}
 	}
+	left := t.clock.now() // before the write; see logicalClock
 	if err := ignore(t.forget(ctx, src, false), api.ErrChanged); err != nil {
 		return pathError("move", src.Key, err)
+	}
+	if src.Key == c.source {
+		t.markLeft(ctx, src, left)
 	}
 	if _, err := c.contents(ctx, src.Key, dst, true); err != nil { // see saveAll
 		return err

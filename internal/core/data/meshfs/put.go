@@ -201,7 +201,8 @@ func (p *upload) link(ctx context.Context, info api.FileInfo) error {
 	case e.Info.Kind == api.KindLink && e.Info.Target == info.Target:
 		return nil
 	case e.Info.Kind == api.KindFolder:
-		if err := (removal{Tree: p.t, permanent: true}).remove(ctx, e); err != nil {
+		r := removal{Tree: p.t, permanent: true, at: newRemovalTime(p.t.clock)}
+		if err := r.remove(ctx, e); err != nil {
 			return err
 		}
 	}

@@ -30,8 +30,8 @@ type removal struct {
 	*Tree
 	all       bool // it includes the contents of a directory
 	permanent bool
+	at        *removalTime
 	// These are as in trash.Item.
-	began    time.Time
 	root     string
 	replaced bool
 }
@@ -55,7 +55,7 @@ func (r removal) run(ctx context.Context, name string) error {
 		return fmt.Errorf("%w: / cannot be removed", api.ErrInput)
 	}
 	e, err := r.lookup(ctx, clean)
-	r.began = r.cfg.Clock()
+	r.at = newRemovalTime(r.clock)
 	if r.all && e.Info.Kind == api.KindFolder {
 		r.root = clean
 	}
@@ -67,7 +67,7 @@ func (r removal) run(ctx context.Context, name string) error {
 	}
 
 	if r.permanent && e.Info.Kind == api.KindFolder {
-		r.markLeft(ctx, e)
+		r.markLeft(ctx, e, r.at.after(e.Changed))
 	}
 	r.touchParent(ctx, clean)
 	return nil
@@ -93,16 +93,26 @@ func (r removal) remove(ctx context.Context, e namespace.Entry) (err error) {
 
 // discard removes one entry. It writes to the trash first, so that an interruption loses nothing.
 func (r removal) discard(ctx context.Context, e namespace.Entry) error {
-	if !r.permanent {
-		item := itemOf(e, r.began)
-		item.Root = r.root
-		item.Replaced = r.replaced
-		item.Backup = r.root == "" && r.isBackup(ctx, e)
-		if err := r.addToTrash(ctx, item); err != nil {
-			return fmt.Errorf("moving it to the trash: %w", err)
-		}
+	if err := r.keep(ctx, e); err != nil {
+		return err
 	}
 	return r.forget(ctx, e, false)
+}
+
+// keep writes the item of an entry, unless the removal is permanent.
+func (r removal) keep(ctx context.Context, e namespace.Entry) error {
+	item := itemOf(e, r.at.after(e.Changed)) // the mark of a permanent removal needs that time too
+	if r.permanent {
+		return nil
+	}
+
+	item.Root = r.root
+	item.Replaced = r.replaced
+	item.Backup = r.root == "" && r.isBackup(ctx, e)
+	if err := r.addToTrash(ctx, item, r.ageOf(e)); err != nil {
+		return fmt.Errorf("moving it to the trash: %w", err)
+	}
+	return nil
 }
 
 func (r removal) removeDir(ctx context.Context, dir namespace.Entry) error {
@@ -112,10 +122,21 @@ func (r removal) removeDir(ctx context.Context, dir namespace.Entry) error {
 	if err := r.discard(ctx, dir); err != nil {
 		return err
 	}
-	// A concurrent write may have found the directory still in place; see saveAll.
+	return r.sweep(ctx, dir)
+}
+
+// sweep empties a directory that has just been discarded. A concurrent write may have found it still in place; see
+// saveAll.
+func (r removal) sweep(ctx context.Context, dir namespace.Entry) error {
+	discarded := r.at.after(dir.Changed)
 	err := r.empty(ctx, dir.Key)
 	if errors.Is(err, api.ErrNotEmpty) {
 		return cmp.Or(ignore(r.create(ctx, dir.Info, nil), fs.ErrExist), err)
+	}
+
+	hasLaterItems := r.at.after(dir.Changed).After(discarded)
+	if dir.Key == r.root && hasLaterItems { // they would be listed as another removal
+		return cmp.Or(err, r.keep(ctx, dir))
 	}
 	return err
 }

@@ -104,8 +104,8 @@ func (r *restore) createDir(ctx context.Context, dir *dirToFill) error {
 		}
 	}
 	if dir.removed != nil { // first, so that an interrupted restore can be repeated
-		mark := trash.Returned(*dir.removed, r.t.cfg.Clock())
-		if err := r.t.putInTrash(ctx, mark.Name(), mark.Encode()); err != nil {
+		mark := trash.Returned(*dir.removed, r.t.clock.now())
+		if err := r.t.putMark(ctx, mark); err != nil {
 			return pathError("restore", name, err)
 		}
 	}

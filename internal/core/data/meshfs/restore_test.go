@@ -119,12 +119,17 @@ func (m *undoModel) restore(name string, force bool) (changed, refused []string,
 	return changed, refused, len(chosen) > 0
 }
 
-// twoPeople returns the trees of two nodes that share their entries, and a function that lets time pass.
-func twoPeople(t *testing.T) (trees []*Tree, wait func(time.Duration)) {
+// skew is how far a fast clock is ahead. Nodes do not correct that.
+const skew = 50 * time.Second
+
+// skewedTrees returns the trees of nodes whose clocks are ahead by some amounts, and a function that lets time pass.
+func skewedTrees(t *testing.T, skews ...time.Duration) (trees []*Tree, wait func(time.Duration)) {
 	var passed atomic.Int64
-	cfg := newTree(t).cfg
-	cfg.Clock = func() time.Time { return time.Now().Add(time.Duration(passed.Load())) }
-	return []*Tree{New(cfg), New(cfg)}, func(d time.Duration) { passed.Add(int64(d)) }
+	var clocks []func() time.Time
+	for _, ahead := range skews {
+		clocks = append(clocks, func() time.Time { return time.Now().Add(ahead + time.Duration(passed.Load())) })
+	}
+	return newTrees(t, clocks...), func(d time.Duration) { passed.Add(int64(d)) }
 }
 
 func mustWrite(t rapid.TB, tree *Tree, name, text string) {
@@ -134,19 +139,31 @@ func mustWrite(t rapid.TB, tree *Tree, name, text string) {
 }
 
 func TestRestoreFollowsAModel(t *testing.T) {
-	var people []*Tree
-	var wait func(time.Duration)
-	test, ctx, cases := t, t.Context(), 0
+	followUndoModel(t, func() (anyone func(*rapid.T) *Tree) {
+		trees, wait := skewedTrees(t, 0)
+		people := []*Tree{trees[0], New(trees[0].cfg)}
+		return func(t *rapid.T) *Tree {
+			wait(2 * time.Minute)
+			return people[rapid.IntRange(0, 1).Draw(t, "person")]
+		}
+	})
+}
+
+// followUndoModel compares random operations with an undoModel. Start starts a mesh, and returns the function that
+// chooses the tree for each step.
+func followUndoModel(t *testing.T, start func() (anyone func(*rapid.T) *Tree)) {
+	var anyone func(*rapid.T) *Tree
+	ctx, cases := t.Context(), 0
 	rapid.Check(t, func(t *rapid.T) {
 		if cases%10 == 0 { // a new node is expensive, but so is each listing of a large trash
-			people, wait = twoPeople(test)
+			anyone = start()
 		}
 		cases++
 		root := fmt.Sprint("/", cases)
 		m := &undoModel{files: model{"/": dir}, dirs: map[string]int{}}
 		for _, name := range []string{root, root + "/d", root + "/d/e"} {
 			m.put(name, dir)
-			check(t, people[0].Mkdir(ctx, name, 0o755, false))
+			check(t, anyone(t).Mkdir(ctx, name, 0o755, false))
 		}
 		files := rapid.SampledFrom([]string{root + "/d/a", root + "/d/b", root + "/d/e/a", root + "/d/e"})
 		dirs := rapid.SampledFrom([]string{root + "/d", root + "/d/e"})
@@ -156,8 +173,7 @@ func TestRestoreFollowsAModel(t *testing.T) {
 		operations := strings.Fields("save save save vim sed rename mkdir mkdir archive remove remove remove restore restore restore")
 
 		for m.step = 1; m.step <= 20; m.step++ {
-			wait(2 * time.Minute)
-			tree := people[rapid.IntRange(0, 1).Draw(t, "person")]
+			tree := anyone(t)
 			name, text := files.Draw(t, "file"), fmt.Sprint("text ", m.step)
 			switch op := rapid.SampledFrom(operations).Draw(t, "operation"); {
 			case op == "save" && mayWrite(name):
@@ -271,7 +287,7 @@ func trashOf(t *testing.T, tree *Tree) (all []string) {
 }
 
 func TestBurstKeepsTheVersionBeforeIt(t *testing.T) {
-	people, wait := twoPeople(t)
+	people, wait := skewedTrees(t, 0)
 	for _, text := range []string{"draft", "precious"} {
 		mustWrite(t, people[0], "/f", text)
 		wait(time.Hour)
@@ -279,48 +295,13 @@ func TestBurstKeepsTheVersionBeforeIt(t *testing.T) {
 	for i := range 30 {
 		mustWrite(t, people[0], "/f", fmt.Sprint(i%10))
 	}
-	if got := trashOf(t, people[1]); !slices.Contains(got, "/f 8") || len(got) > 12 {
+	if got := trashOf(t, New(people[0].cfg)); !slices.Contains(got, "/f 8") || len(got) > 12 {
 		t.Errorf("the trash has %q, want the version of 8 bytes and few others", got)
 	}
 }
 
-// TestRestoreAfterAFastClock has a node with a fast clock take out an old version. Another node then removes a new one.
-func TestRestoreAfterAFastClock(t *testing.T) {
-	cfg := newTree(t).cfg
-	slow := New(cfg)
-	cfg.Clock = func() time.Time { return time.Now().Add(50 * time.Second) }
-	fast := New(cfg)
-
-	ctx := t.Context()
-	for i, c := range []struct{ first, second string }{ // what each node removes; the fast one may only overwrite
-		{"", "/f"}, {"", "/"}, {"/f", "/f"}, {"/f", "/"}, {"/", "/f"}, {"/", "/"},
-	} {
-		root := fmt.Sprint("/", i)
-		check(t, fast.Mkdir(ctx, root, 0o755, false))
-		mustWrite(t, fast, root+"/f", "older")
-		if c.first != "" {
-			check(t, fast.Remove(ctx, root+c.first, true))
-			check(t, slow.Mkdir(ctx, root, 0o755, true))
-		}
-		mustWrite(t, fast, root+"/f", "new")
-		check(t, slow.Remove(ctx, root+c.second, true))
-
-		listed, err := slow.Trash(ctx, root)
-		check(t, err)
-		if len(listed) != 2 || listed[0].Bytes != int64(len("new")) {
-			t.Errorf("%+v: the trash lists %+v", c, listed)
-		}
-		_, err = slow.Restore(ctx, root+c.second, api.RestoreOptions{}, nil)
-		check(t, err)
-		if got := snapshot(t, slow, root)[root+"/f"]; got != "new" {
-			t.Errorf("%+v: the restored file holds %q", c, got)
-		}
-	}
-}
-
 func TestRestoreOfRenamedFiles(t *testing.T) {
-	people, _ := twoPeople(t)
-	tree, ctx, move := people[0], t.Context(), CopyOptions{Move: true}
+	tree, ctx, move := newTree(t), t.Context(), CopyOptions{Move: true}
 	restore := func(name, want string) {
 		t.Helper()
 		_, err := tree.Restore(ctx, name, api.RestoreOptions{}, nil)
@@ -354,7 +335,7 @@ func TestRestoreOfRenamedFiles(t *testing.T) {
 func TestRestoreWhereAFileAndAFolderHaveHadOnePath(t *testing.T) {
 	for _, comeback := range []string{"mkdir", "restore"} {
 		t.Run(comeback, func(t *testing.T) {
-			people, wait := twoPeople(t)
+			people, wait := skewedTrees(t, 0)
 			tree, ctx := people[0], t.Context()
 			remove := func(name string) {
 				wait(time.Hour)

@@ -107,8 +107,15 @@ func (t *Tree) saveOne(ctx context.Context, s *save) (err error) {
 		}
 	}
 	attempted := false
-	var earlier []namespace.Entry // what the path showed in each attempt
-	trashEarlier := func(state protocol.FileState) { t.trashReplaced(ctx, earlier, state, s.Info) }
+	var decided time.Time   // in the latest attempt
+	var earlier []overwrite // what the path showed in each attempt
+	trashEarlier := func(state protocol.FileState) {
+		for _, old := range earlier {
+			if !old.entry.IsIn(state) {
+				t.trashReplaced(ctx, old, s.Info)
+			}
+		}
+	}
 	err = t.updateThen(ctx, key, func(state protocol.FileState, a namespace.Author) (protocol.FileState, error) {
 		next, err := s.Apply(state, a)
 		if err != nil && isFile && needs(state, s.pin()) {
@@ -118,6 +125,7 @@ func (t *Tree) saveOne(ctx context.Context, s *save) (err error) {
 			return state, err
 		}
 		attempted = true
+		decided = t.clock.now()
 		before, conflicts := namespace.View(key, state)
 		current, after := namespace.View(key, next)
 		s.entry = *current
@@ -128,7 +136,7 @@ func (t *Tree) saveOne(ctx context.Context, s *save) (err error) {
 		}
 		s.listed = !s.replaced || len(after) != len(conflicts)
 		if before != nil {
-			earlier = append(earlier, *before)
+			earlier = append(earlier, overwrite{*before, decided})
 		}
 		return next, nil
 	}, trashEarlier)
@@ -140,10 +148,10 @@ func (t *Tree) saveOne(ctx context.Context, s *save) (err error) {
 	}
 	s.done = true
 	if isFile && !s.replaced {
-		t.trashRenamed(ctx, s.Info)
+		t.trashRenamed(ctx, s.Info, decided)
 	}
 	if s.Shown != nil && s.BeganFrom(s.Shown) {
-		t.trashReplaced(ctx, []namespace.Entry{*s.Shown}, protocol.FileState{}, s.Info)
+		t.trashReplaced(ctx, overwrite{*s.Shown, decided}, s.Info)
 		return ignore(t.forget(ctx, *s.Shown, false), fs.ErrNotExist)
 	}
 	return nil

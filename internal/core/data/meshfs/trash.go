@@ -13,30 +13,55 @@ import (
 	"github.com/meshnode/meshnode/internal/core/data/meshfs/namespace"
 	"github.com/meshnode/meshnode/internal/core/data/trash"
 	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/scheduler"
 )
 
 // itemOf returns the item for an entry. Two operations that remove the same version write the same item.
 func itemOf(e namespace.Entry, removed time.Time) trash.Item {
 	dot := e.Versions[0].Dot
-	return trash.Item{Version: dot.Actor ^ uint64(dot.At), Info: e.Info, Removed: removed, Written: time.UnixMicro(dot.At)}
+	return trash.Item{Version: dot.Actor ^ uint64(dot.At), Info: e.Info, Removed: removed}
 }
 
-// putInTrash writes the entry of an item or a mark.
-func (t *Tree) putInTrash(ctx context.Context, name protocol.EntryName, value []byte) error {
+// ageOf returns how long ago an entry's version was written.
+func (t *Tree) ageOf(e namespace.Entry) time.Duration {
+	return t.cfg.Clock().Sub(time.UnixMicro(e.Versions[0].Dot.At))
+}
+
+// changeTrash writes the entry of an item or a mark.
+func (t *Tree) changeTrash(ctx context.Context, name protocol.EntryName, change scheduler.Change) error {
 	for try := 1; ; try++ {
-		_, err := t.cfg.Entries.Put(ctx, name, value)
+		_, err := t.cfg.Entries.Change(ctx, name, change)
 		if !errors.Is(err, api.ErrMaybe) || try == forgetTries || !lifetime.Sleep(ctx, forgetWait) {
-			return err
+			return ignore(err, errUnchanged)
 		}
 	}
 }
 
+func (t *Tree) putMark(ctx context.Context, mark trash.Mark) error {
+	return t.changeTrash(ctx, mark.Name(), func(*protocol.Entry) (*protocol.Entry, error) {
+		return &protocol.Entry{Value: mark.Encode()}, nil
+	})
+}
+
+// putItem writes an item. If two recursive removals of one directory overlap, its item keeps the later time, so that
+// the contents that either has removed belong to it.
+func (t *Tree) putItem(ctx context.Context, item trash.Item) error {
+	return t.changeTrash(ctx, item.Name(), func(current *protocol.Entry) (*protocol.Entry, error) {
+		other, found := trash.Decode(current, t.cfg.Clock())
+		areBothRoots := found && item.Root == item.Info.Path && other.Root == item.Root
+		if areBothRoots && other.Removed.After(item.Removed) {
+			return nil, errUnchanged
+		}
+		return &protocol.Entry{Value: item.Encode()}, nil
+	})
+}
+
 // addToTrash writes an item, and drops an earlier one of its path if that has too many.
-func (t *Tree) addToTrash(ctx context.Context, item trash.Item) error {
-	if err := t.putInTrash(ctx, item.Name(), item.Encode()); err != nil {
+func (t *Tree) addToTrash(ctx context.Context, item trash.Item, lasted time.Duration) error {
+	if err := t.putItem(ctx, item); err != nil {
 		return err
 	}
-	if surplus, found := t.versions.Add(item); found {
+	if surplus, found := t.versions.Add(item, lasted); found {
 		t.logFailure(ctx, "failed to drop an old version from the trash", t.dropItem(ctx, surplus))
 	}
 	return nil
@@ -47,34 +72,38 @@ func (t *Tree) dropItem(ctx context.Context, name protocol.EntryName) error {
 	return err
 }
 
-// trashReplaced adds to the trash those of a path's earlier entries that a write has replaced. The write stands even
-// if that fails. An empty file is not worth keeping, because many programs create one before they write.
-func (t *Tree) trashReplaced(ctx context.Context, earlier []namespace.Entry, state protocol.FileState, written api.FileInfo) {
-	for _, e := range earlier {
-		stays := slices.ContainsFunc(state.Versions, func(v protocol.FileVersion) bool { return e.Has(v.Dot) })
-		isEmpty := e.Info.Size == 0 && e.Info.Kind != api.KindLink
-		isDraft := written.Base != nil && written.Base.Draft && written.Base.CID == e.Info.CID
-		isLost := !stays && !isSame(e.Info, written)
-		if !isLost || isEmpty || isDraft {
-			continue
-		}
-		item := itemOf(e, t.cfg.Clock())
-		item.Replaced = true
-		if err := t.addToTrash(ctx, item); err != nil {
-			t.cfg.Logger.Warn("failed to keep the overwritten version of a file in the trash", "path", e.Info.Path, "error", err)
-		}
+// overwrite is an entry that a write replaces, with the time for its item; see logicalClock.
+type overwrite struct {
+	entry namespace.Entry
+	at    time.Time
+}
+
+// trashReplaced adds to the trash an entry that a write has replaced. The write stands even if that fails. An empty
+// file is not worth keeping, because many programs create one before they write.
+func (t *Tree) trashReplaced(ctx context.Context, o overwrite, written api.FileInfo) {
+	old := o.entry.Info
+	isEmpty := old.Size == 0 && old.Kind != api.KindLink
+	isDraft := written.Base != nil && written.Base.Draft && written.Base.CID == old.CID
+	if isEmpty || isDraft || isSame(old, written) {
+		return
+	}
+
+	item := itemOf(o.entry, o.at)
+	item.Replaced = true
+	if err := t.addToTrash(ctx, item, t.ageOf(o.entry)); err != nil {
+		t.cfg.Logger.Warn("failed to keep the overwritten version of a file in the trash", "path", old.Path, "error", err)
 	}
 }
 
 // trashRenamed treats a new file as an overwrite if the old file of that name has just been renamed; see trash.Renames.
-func (t *Tree) trashRenamed(ctx context.Context, written api.FileInfo) {
+func (t *Tree) trashRenamed(ctx context.Context, written api.FileInfo, at time.Time) {
 	old, backup, found := t.renames.Rewritten(written.Path, t.cfg.Clock())
 	if !found {
 		return
 	}
 	// What was removed permanently in the meantime must not enter the trash.
 	if e, err := t.lookup(ctx, backup); err == nil && isSame(e.Info, old.Info) {
-		t.trashReplaced(ctx, []namespace.Entry{old}, protocol.FileState{}, written)
+		t.trashReplaced(ctx, overwrite{old, at}, written)
 	}
 }
 
@@ -89,9 +118,9 @@ func (t *Tree) isBackup(ctx context.Context, e namespace.Entry) bool {
 }
 
 // markLeft records that a directory has left its path without going to the trash. It has left even if that fails.
-func (t *Tree) markLeft(ctx context.Context, dir namespace.Entry) {
-	mark := trash.Left(itemOf(dir, t.cfg.Clock()))
-	t.logFailure(ctx, "failed to record in the trash that a folder is gone", t.putInTrash(ctx, mark.Name(), mark.Encode()))
+func (t *Tree) markLeft(ctx context.Context, dir namespace.Entry, at time.Time) {
+	mark := trash.Left(itemOf(dir, at))
+	t.logFailure(ctx, "failed to record in the trash that a folder is gone", t.putMark(ctx, mark))
 }
 
 // isSame reports whether two entries have the same content.
@@ -129,7 +158,8 @@ func (t *Tree) listTrash(ctx context.Context, pattern string, destructive bool) 
 	for _, removals := range byPath {
 		all = append(all, removals...)
 	}
-	return trash.Sorted(all), err
+	trash.Sort(all)
+	return all, err
 }
 
 // Trash lists the trash at and below a path or a pattern, the latest first.

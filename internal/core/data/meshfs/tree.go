@@ -54,6 +54,7 @@ type Config struct {
 type Tree struct {
 	cfg      Config
 	chains   dotCache // the last dot issued for each path; never stored
+	clock    *logicalClock
 	versions trash.Versions
 	renames  trash.Renames
 	orphans  *orphanRepair
@@ -63,7 +64,7 @@ type Tree struct {
 // New returns a Tree. It starts nothing.
 func New(cfg Config) *Tree {
 	chains, _ := lru.New[string, protocol.Dot](maxChains) // fails only for a size below one
-	t := &Tree{cfg: cfg, chains: chains}
+	t := &Tree{cfg: cfg, chains: chains, clock: &logicalClock{physical: cfg.Clock}}
 	t.orphans = &orphanRepair{tree: t, cfg: &t.cfg, suspects: suspects{added: make(chan struct{}, 1)}}
 	t.pins = &pinRepair{tree: t, cfg: &t.cfg}
 	return t

@@ -30,6 +30,7 @@ func (t *Tree) update(ctx context.Context, key string, decide decision) error {
 func (t *Tree) updateThen(ctx context.Context, key string, decide decision, written func(protocol.FileState)) error {
 	var seen []protocol.FileVersion
 	result, err := t.cfg.Entries.Change(ctx, entryName(key), func(current *protocol.Entry) (*protocol.Entry, error) {
+		t.clock.observe(current)
 		state := current.FileState()
 		last, _ := t.chains.Get(key)
 		next, err := decide(state, namespace.Author{ID: t.cfg.ID, Now: t.cfg.Clock(), Last: last, Fresh: rand.Uint64()})
@@ -40,6 +41,7 @@ func (t *Tree) updateThen(ctx context.Context, key string, decide decision, writ
 			t.chains.Add(key, next.Versions[0].Dot) // even if this attempt fails, it may take effect
 		}
 		seen = append(seen, state.Versions...)
+		next.Changed = t.clock.now().UnixMicro()
 		return &protocol.Entry{File: &next, Deleted: len(next.Versions) == 0}, nil
 	})
 	switch {

@@ -109,12 +109,14 @@ func (h *History) Choose(q Request) []Item {
 		return h.missing(q, q.Now.Add(KeepFor)) // another node's clock may be ahead
 	}
 
-	latest := q.Removals[0]
-	if latest.Path == q.Path {
+	// An overwrite is no loss of the directory. It can be dated after the directory's removal, for example if an
+	// earlier release overwrote a file during that removal.
+	latest := slices.IndexFunc(q.Removals, func(r *Removal) bool { return r.Path == q.Path || !r.IsOverwrite() })
+	if latest >= 0 && q.Removals[latest].Path == q.Path {
 		isPartOfSave := func(item Item) bool { return item.Backup && item.Info.Path != q.Path }
-		return slices.DeleteFunc(latestItems(latest.Items), isPartOfSave)
+		return slices.DeleteFunc(latestItems(q.Removals[latest].Items), isPartOfSave)
 	}
-	return h.missing(q, latest.At) // the directory was moved, or removed permanently
+	return h.missing(q, q.Removals[0].At) // the directory was moved, or removed permanently
 }
 
 // missing returns what was removed from the directory that a path had at some time.
@@ -184,6 +186,21 @@ func latestItems(items []Item) []Item {
 		files[item.Info.Path] = item.Info.Kind != api.KindFolder
 	}
 	return slices.DeleteFunc(latest, func(item Item) bool { return isUnder(path.Dir(item.Info.Path), files) })
+}
+
+// latestOfEachPath returns one item of each path, the latest first.
+func latestOfEachPath(items []Item) (latest []Item) {
+	items = slices.Clone(items)
+	slices.SortStableFunc(items, latestFirst)
+
+	seen := map[string]bool{}
+	for _, item := range items {
+		if name := item.Info.Path; !seen[name] {
+			seen[name] = true
+			latest = append(latest, item)
+		}
+	}
+	return latest
 }
 
 // isUnder reports whether a set has a clean path, or one above it.

@@ -32,11 +32,9 @@ type Item struct {
 	Version uint64 // identifies that version among those of all paths
 	Info    api.FileInfo
 	Removed time.Time
-	// Written is when the version was written. It is zero in the items of earlier releases.
-	Written time.Time
 	// Replaced means that it was overwritten.
 	Replaced bool
-	// Root is the directory whose recursive removal took the item, or "". All items of that have the same time.
+	// Root is the directory whose recursive removal took the item, or "". The item of Root is the latest of them.
 	Root string
 	// Backup means that the file was the old version of another one, which a program had renamed for a save.
 	Backup bool
@@ -59,7 +57,6 @@ type value struct {
 	Replaced bool         `cbor:"12,keyasint,omitempty"`
 	Root     int          `cbor:"13,keyasint,omitempty"` // its length, as a prefix of Path
 	Backup   bool         `cbor:"14,keyasint,omitempty"`
-	Written  int64        `cbor:"15,keyasint,omitempty"` // Unix time in microseconds
 }
 
 // Name returns the name of the item's entry.
@@ -86,9 +83,6 @@ func (i Item) Encode() []byte {
 	v.Replaced = i.Replaced
 	v.Root = len(i.Root)
 	v.Backup = i.Backup
-	if !i.Written.IsZero() {
-		v.Written = i.Written.UnixMicro()
-	}
 	return protocol.Encode(v)
 }
 
@@ -111,9 +105,6 @@ func decode(e *protocol.Entry, now time.Time) (i Item, ok bool) {
 
 	i = Item{Version: v.Version, Replaced: v.Replaced, Root: v.Path[:v.Root], Backup: v.Backup, By: e.Stamp.By}
 	i.Removed = time.UnixMicro(v.Removed)
-	if v.Written != 0 {
-		i.Written = time.UnixMicro(v.Written)
-	}
 	i.Info = api.FileInfo{Path: v.Path, Kind: v.Kind, Size: v.Size, Target: v.Target, Copies: v.Copies, Spread: v.Spread}
 	i.Info.Mode = v.Mode & uint32(fs.ModePerm)
 	i.Info.ModTime = time.Unix(v.ModSec, v.ModNanos)
@@ -135,6 +126,23 @@ func (i Item) isValid() bool {
 	validKind := f.Kind == api.KindFolder || f.Kind == api.KindLink || f.CID.Defined()
 	validAttributes := validSize && validCopies && namespace.ValidTime(f.ModTime)
 	return validPath && validKind && validAttributes
+}
+
+// latestFirst orders items by when they left the tree.
+//
+// Items can have the same time if their operations were concurrent. A removal then counts as later than an overwrite.
+func latestFirst(a, b Item) int {
+	if order := b.Removed.Compare(a.Removed); order != 0 {
+		return order
+	}
+	switch {
+	case a.Replaced == b.Replaced:
+		return b.Info.ModTime.Compare(a.Info.ModTime)
+	case a.Replaced:
+		return 1
+	default:
+		return -1
+	}
 }
 
 // Expires returns when the item leaves the trash.

@@ -39,8 +39,10 @@ func (r *Removal) IsOverwrite() bool { return r.Items[0].Replaced }
 // empty directory. That directory takes in the series of removals from it that has led up to its own.
 func Group(items []Item) []*Removal {
 	all := groupRecursive(items)
-	sortByTime(all)
-	all = joinInterrupted(all)
+	slices.SortFunc(all, func(a, b *Removal) int {
+		return cmp.Or(b.At.Compare(a.At), strings.Compare(a.Path, b.Path), latestFirst(a.Items[0], b.Items[0]))
+	})
+	all = joinParts(all)
 
 	x := index{byParent: map[string][]*Removal{}, byPath: map[string][]*Removal{}}
 	for _, r := range all {
@@ -75,22 +77,45 @@ func groupRecursive(items []Item) (all []*Removal) {
 	return all
 }
 
-// joinInterrupted adds each recursive removal that has not reached its directory to the next one of that path. The
-// removals must be in order, the latest first.
-func joinInterrupted(all []*Removal) (joined []*Removal) {
-	next := map[string]*Removal{}
+// joinParts adds each recursive removal that has not reached its directory to the next one of that path. Such a part
+// results from an interruption, or from a change during the removal. The removals must be in order, the latest first.
+//
+// An item stays behind if its path was removed again in between. It would otherwise pass for the later version.
+func joinParts(all []*Removal) (joined []*Removal) {
+	next := map[string]*Removal{}       // the next recursive removal of each directory
+	nextOfPath := map[string]*Removal{} // the next removal of each path
 	for _, r := range all {
 		isRecursive := r.Items[0].Root != ""
 		if later := next[r.Path]; isRecursive && later != nil && !r.has(r.Path) {
-			later.Items = append(later.Items, r.Items...)
-			continue
-		}
-		if isRecursive {
+			later.absorb(r, nextOfPath)
+		} else if isRecursive {
 			next[r.Path] = r
 		}
-		joined = append(joined, r)
+
+		for _, item := range r.Items {
+			if !item.Replaced {
+				nextOfPath[item.Info.Path] = r
+			}
+		}
+		if len(r.Items) > 0 {
+			joined = append(joined, r)
+		}
 	}
 	return joined
+}
+
+// absorb moves the items of an earlier part to r, except those whose paths were removed again before r.
+func (r *Removal) absorb(part *Removal, nextOfPath map[string]*Removal) {
+	var superseded []Item
+	for _, item := range part.Items {
+		if again := nextOfPath[item.Info.Path]; again != nil && again.At.Before(r.At) {
+			superseded = append(superseded, item)
+			continue
+		}
+		r.Items = append(r.Items, item)
+		nextOfPath[item.Info.Path] = r
+	}
+	part.Items = superseded
 }
 
 func (r *Removal) has(name string) bool {
@@ -135,7 +160,7 @@ func (x index) complete(dir *Removal) {
 	}
 }
 
-// Select returns the parts of some removals that are at or below a clean path, in the order of [Sorted]. If no part
+// Select returns the parts of some removals that are at or below a clean path, the latest first. If no part
 // matches, the path is a path.Match pattern. The result has a list for each path that the pattern matches.
 //
 // A caller that erases or replaces files is destructive. Brackets then count only beside * or ?.
@@ -177,8 +202,20 @@ func selectBy(all []*Removal, match func(name string) (top string, ok bool)) map
 			parts[top].Items = append(parts[top].Items, item)
 		}
 	}
-	for top, parts := range found {
-		found[top] = Sorted(parts)
+	for _, parts := range found {
+		Sort(parts)
 	}
 	return found
+}
+
+// Sort sorts the parts that Select returns by their own last items, the latest first. A part has the time of its
+// whole removal, which may have ended after another loss at the part's path.
+func Sort(parts []*Removal) {
+	last := map[*Removal]time.Time{}
+	for _, part := range parts {
+		last[part] = slices.MinFunc(part.Items, latestFirst).Removed
+	}
+	slices.SortStableFunc(parts, func(a, b *Removal) int {
+		return cmp.Or(last[b].Compare(last[a]), strings.Compare(a.Path, b.Path))
+	})
 }

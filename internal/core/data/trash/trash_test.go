@@ -22,7 +22,7 @@ func entryOf(i Item) *protocol.Entry { return &protocol.Entry{EntryName: i.Name(
 
 func TestDecode(t *testing.T) {
 	item := itemAt(1, api.KindLink, "/a/b")
-	item.Root, item.Info.Target, item.Written = "/a", "c", epoch
+	item.Root, item.Info.Target = "/a", "c"
 	if got, ok := Decode(entryOf(item), epoch); !ok || !reflect.DeepEqual(got, item) {
 		t.Errorf("got %+v, %v; want %+v", got, ok, item)
 	}
@@ -49,7 +49,6 @@ func TestRemovalFollowsOverwriteOfSameInstant(t *testing.T) {
 	removed := itemAt(1, api.KindLink, "/a")
 	overwritten := removed
 	overwritten.Version, overwritten.Replaced = 2, true
-	overwritten.Written, removed.Written = epoch, removed.Removed
 
 	for _, items := range [][]Item{{overwritten, removed}, {removed, overwritten}} {
 		removals := Select(Group(items), "/a", false)["/a"]
@@ -86,6 +85,37 @@ func TestGroup(t *testing.T) {
 	}
 }
 
+// TestPartsOfARemoval has a file written and removed again between an interrupted removal and its repetition.
+func TestPartsOfARemoval(t *testing.T) {
+	items := []Item{
+		itemAt(1, api.KindLink, "/d/a"), itemAt(1, api.KindLink, "/d/b"),
+		itemAt(5, api.KindLink, "/d/a"),
+		itemAt(9, api.KindFolder, "/d"),
+		itemAt(12, api.KindLink, "/d/b"), // from a new directory
+	}
+	items[0].Root, items[1].Root, items[3].Root = "/d", "/d", "/d"
+
+	var got []string
+	for _, r := range Group(items) {
+		for _, item := range r.Items {
+			got = append(got, fmt.Sprint(r.At.Sub(epoch), " ", item.Info.Path, " ", item.Version))
+		}
+	}
+	if want := []string{"12s /d/b 12", "9s /d 9", "9s /d/b 1", "5s /d/a 5", "1s /d/a 1"}; !slices.Equal(got, want) {
+		t.Errorf("the removals have %q, want %q", got, want)
+	}
+}
+
+// TestSelectAfterALongRemoval has a file overwritten and moved away while rm empties its directory.
+func TestSelectAfterALongRemoval(t *testing.T) {
+	items := []Item{itemAt(1, api.KindLink, "/d/a"), itemAt(3, api.KindLink, "/d/a"), itemAt(6, api.KindFolder, "/d")}
+	items[1].Replaced = true
+
+	if parts := Select(Group(items), "/d/a", false)["/d/a"]; len(parts) != 2 || !parts[0].IsOverwrite() {
+		t.Errorf("the latest of %d parts is %+v, want the overwrite", len(parts), parts[0])
+	}
+}
+
 // TestVersions saves a file every hour for three days.
 func TestVersions(t *testing.T) {
 	var v Versions
@@ -94,10 +124,9 @@ func TestVersions(t *testing.T) {
 	for hour := range 72 {
 		item := itemAt(hour*3600, api.KindLink, "/plan")
 		item.Replaced = true
-		item.Written = item.Removed.Add(-time.Hour)
 		names[item.Name()] = hour
 		hours = append(hours, hour)
-		if surplus, found := v.Add(item); found {
+		if surplus, found := v.Add(item, time.Hour); found {
 			hours = slices.DeleteFunc(hours, func(h int) bool { return h == names[surplus] })
 		}
 	}
@@ -130,6 +159,8 @@ func TestChoose(t *testing.T) {
 	removed[0].Version = 0
 	backup := itemAt(1, api.KindLink, "/d/a~")
 	backup.Backup = true
+	overwritten := itemAt(2, api.KindLink, "/d/a")
+	overwritten.Replaced = true
 	for what, c := range map[string]struct {
 		items  []Item
 		marks  []Mark
@@ -154,6 +185,10 @@ func TestChoose(t *testing.T) {
 		},
 		"the folder was removed just after a save": {
 			items: []Item{backup, itemAt(2, api.KindLink, "/d/a"), itemAt(3, api.KindFolder, "/d")}, want: []string{"/d", "/d/a"},
+		},
+		"an overwrite is dated after the removal": {items: append(removed[:2:2], overwritten), want: []string{"/d", "/d/a"}},
+		"an overwrite is dated between the parts of a removal": {
+			items: []Item{removed[0], overwritten, within(3, api.KindFolder, "/d")}, want: []string{"/d", "/d/a"},
 		},
 		"the folder stays": {
 			items:  []Item{itemAt(1, api.KindLink, "/d/a"), itemAt(2, api.KindLink, "/d/b"), itemAt(3, api.KindLink, "/d/a")},

@@ -40,9 +40,9 @@ type version struct {
 	removed time.Time
 }
 
-// Add records a new item. It returns the entry of an earlier item that must go, if there is one. That is never a part
-// of a directory's removal.
-func (v *Versions) Add(item Item) (surplus protocol.EntryName, found bool) {
+// Add records a new item whose version has lasted for some time. It returns the entry of an earlier item that must go,
+// if there is one. That is never a part of a directory's removal.
+func (v *Versions) Add(item Item, lasted time.Duration) (surplus protocol.EntryName, found bool) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	if item.Info.Kind == api.KindFolder {
@@ -53,7 +53,7 @@ func (v *Versions) Add(item Item) (surplus protocol.EntryName, found bool) {
 		return surplus, false
 	}
 
-	seconds := max(0, item.Removed.Sub(item.Written)/time.Second)
+	seconds := max(0, lasted/time.Second)
 	key := series{path.Base(item.Info.Path), item.Replaced, bits.Len64(uint64(seconds))}
 	dir := path.Dir(item.Info.Path)
 	if v.dirs == nil || v.count >= maxRemembered {

@@ -19,6 +19,8 @@ type Entry struct {
 	// Versions are the concurrent versions that the entry stands for, newest first. They have equal
 	// content, which is not a conflict.
 	Versions []protocol.FileVersion
+	// Changed is when the state of Key was last written, if that is known. This package leaves it zero.
+	Changed time.Time
 }
 
 // IsConflict reports whether the entry is a conflict file derived from another path's state.
@@ -27,6 +29,11 @@ func (e Entry) IsConflict() bool { return e.Key != e.Info.Path }
 // Has reports whether the entry includes the version d.
 func (e Entry) Has(d protocol.Dot) bool {
 	return slices.ContainsFunc(e.Versions, func(v protocol.FileVersion) bool { return v.Dot == d })
+}
+
+// IsIn reports whether a state still has one of the entry's versions.
+func (e Entry) IsIn(s protocol.FileState) bool {
+	return slices.ContainsFunc(s.Versions, func(v protocol.FileVersion) bool { return e.Has(v.Dot) })
 }
 
 func isDir(v protocol.FileVersion) bool { return v.Kind == string(api.KindFolder) }
@@ -76,16 +83,18 @@ func View(key string, s protocol.FileState) (current *Entry, conflicts []Entry) 
 		for _, v := range dirs[1:] {
 			merged = merged.MergeAttributes(v)
 		}
-		current = &Entry{infoOf(key, merged), key, dirs}
+		current = &Entry{Info: infoOf(key, merged), Key: key, Versions: dirs}
 	} else if i := slices.IndexFunc(rest, func(v protocol.FileVersion) bool { return !v.Demoted }); i >= 0 {
 		winner := rest[i]
-		current = &Entry{infoOf(key, winner), key, take(func(v protocol.FileVersion) bool { return !v.Demoted && sameContent(v, winner) })}
+		versions := take(func(v protocol.FileVersion) bool { return !v.Demoted && sameContent(v, winner) })
+		current = &Entry{Info: infoOf(key, winner), Key: key, Versions: versions}
 	}
 	for len(rest) > 0 {
 		oldest := rest[len(rest)-1] // it names the group, so the name is stable as the group grows
 		info := infoOf(ConflictPath(key, time.Unix(oldest.Label, 0), oldest.By), oldest)
 		info.ConflictOf = key
-		conflicts = append(conflicts, Entry{info, key, take(func(v protocol.FileVersion) bool { return sameContent(v, oldest) })})
+		versions := take(func(v protocol.FileVersion) bool { return sameContent(v, oldest) })
+		conflicts = append(conflicts, Entry{Info: info, Key: key, Versions: versions})
 	}
 	return current, conflicts
 }
