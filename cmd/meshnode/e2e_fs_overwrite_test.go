@@ -3,6 +3,8 @@
 package main_test
 
 import (
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"strings"
@@ -17,6 +19,29 @@ func (p *process) refuses(want string, args ...string) {
 	p.t.Helper()
 	if _, errout, status := p.run(args...); status != 1 || !strings.Contains(errout, want) {
 		p.t.Errorf("%v: status %d, stderr %q, want status 1 and %q", args, status, errout, want)
+	}
+}
+
+// TestTargetRemovedDuringPut checks that a later source does not take the place of the target folder.
+func TestTargetRemovedDuringPut(t *testing.T) {
+	m := newMachine(t)
+	a := m.start("a")
+	local := filepath.Join(m.dir, "local")
+	write(t, filepath.Join(local, "file"), "text")
+	first := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if _, errout, status := a.run("rm", "-rf", "/target"); status != 0 {
+			t.Errorf("rm ended with status %d: %s", status, errout)
+		}
+		http.NotFound(w, r)
+	}))
+	defer first.Close()
+
+	for _, second := range []string{local, local + "/."} {
+		a.must("mkdir", "/target")
+		a.refuses("2 of 2 failed", "put", first.URL+"/first", second, "/target")
+		if got := a.must("ls", "/"); strings.Contains(got, "target") {
+			t.Fatalf("after a put of %s, the tree has %q", second, got)
+		}
 	}
 }
 

@@ -62,6 +62,7 @@ func forEachSource(x *invocation, args []string, do func(src, dst string) error)
 			return cause.WithHint(fmt.Errorf("%s is not a folder, so it cannot take several sources", dst),
 				"create it first: meshnode fs mkdir -p "+shellword.Path(dst))
 		}
+		dst += "/" // if another node removes the folder meanwhile, the next source must not take its place
 	}
 	return eachPath(x, sources, func(src string) error {
 		to, err := treeops.Destination(x.ctx, x.tree, dst, treeops.SourceName(src))

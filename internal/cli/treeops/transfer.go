@@ -53,7 +53,8 @@ func ExpandDots(ctx context.Context, t *localapi.Tree, args []string) (out []str
 			out, inside[name] = append(out, name), true
 		}
 	}
-	return append(out, dst), inside, nil
+	// The slash keeps a single source from becoming the target if that is removed meanwhile.
+	return append(out, strings.TrimRight(dst, "/")+"/"), inside, nil
 }
 
 // Download downloads name to the local path to, or into it if it is a directory.
