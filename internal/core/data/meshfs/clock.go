@@ -17,7 +17,7 @@ const maxLead = time.Minute
 // A restore goes by the times of the trash's items and marks, so those must be in the order of events even if the
 // nodes' clocks differ. An operation therefore reads the time of an item after it has observed the path, and before
 // it writes the path. That write carries a later reading, which the next operation observes. Creating a name also
-// observes its directory, and removing one also writes its directory.
+// observes its directory, and a removal or a move ends by writing the directory that it has left.
 //
 // The clock has no effect on which write wins. It is safe for concurrent use.
 type logicalClock struct {

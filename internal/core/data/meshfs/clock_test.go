@@ -1,12 +1,14 @@
 package meshfs
 
 import (
+	"fmt"
 	"io/fs"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/core/data/meshfs/namespace"
 	"github.com/meshnode/meshnode/internal/core/data/trash"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -89,47 +91,70 @@ func TestRestoreUnderSkew(t *testing.T) {
 	}
 }
 
-// TestRestoreAfterTwoRemovals has two nodes remove one directory at once. The one that began first ends last.
-func TestRestoreAfterTwoRemovals(t *testing.T) {
-	trees, _ := skewedTrees(t, 0, 0)
-	ctx := t.Context()
-	check(t, trees[0].Mkdir(ctx, "/d", 0o755, false))
-	mustWrite(t, trees[0], "/d/a", "a")
-	mustWrite(t, trees[0], "/d/b", "b")
-	folder, err := trees[0].lookup(ctx, "/d")
-	check(t, err)
-	files, err := trees[0].children(ctx, "/d")
-	check(t, err)
-
-	first := removal{Tree: trees[0], all: true, root: "/d", at: newRemovalTime(trees[0].clock)}
-	check(t, first.remove(ctx, files[0]))
-	check(t, trees[1].Remove(ctx, "/d", true))
-	check(t, ignore(first.remove(ctx, folder), fs.ErrNotExist))
-
-	_, err = trees[0].Restore(ctx, "/d", api.RestoreOptions{}, nil)
-	if got := contents(t, trees[0]); err != nil || got != "a b" {
-		t.Errorf("Restore returned %v, and the files hold %q", err, got)
-	}
+// stepwise is a removal of /d that a test runs by hand. It begins with the files /d/e/a and /d/e/b.
+type stepwise struct {
+	removal
+	d, e, a namespace.Entry
 }
 
-// TestRestoreAfterSavesDuringARemoval has a file saved twice just before its directory is discarded.
-func TestRestoreAfterSavesDuringARemoval(t *testing.T) {
-	tree, ctx := newTree(t), t.Context()
-	check(t, tree.Mkdir(ctx, "/d", 0o755, false))
-	mustWrite(t, tree, "/d/a", "a")
-	folder, err := tree.lookup(ctx, "/d")
-	check(t, err)
+func beginStepwise(t *testing.T, tree *Tree) *stepwise {
+	check(t, tree.Mkdir(t.Context(), "/d/e", 0o755, true))
+	mustWrite(t, tree, "/d/e/a", "a")
+	mustWrite(t, tree, "/d/e/b", "b")
+	lookup := func(name string) namespace.Entry {
+		e, err := tree.lookup(t.Context(), name)
+		check(t, err)
+		return e
+	}
 
-	r := removal{Tree: tree, all: true, root: "/d", at: newRemovalTime(tree.clock)}
-	check(t, r.empty(ctx, "/d"))
-	mustWrite(t, tree, "/d/b", "old")
-	mustWrite(t, tree, "/d/b", "new")
-	check(t, r.discard(ctx, folder))
-	check(t, r.sweep(ctx, folder))
+	s := &stepwise{removal: removal{Tree: tree, all: true}, d: lookup("/d"), e: lookup("/d/e"), a: lookup("/d/e/a")}
+	check(t, s.begin(t.Context(), s.d))
+	return s
+}
 
-	_, err = tree.Restore(ctx, "/d", api.RestoreOptions{}, nil)
-	if got := contents(t, tree); err != nil || got != "a new" {
-		t.Errorf("Restore returned %v, and the files hold %q", err, got)
+// TestRestoreAfterADisturbedRemoval restores a directory at once, and also after one of its files.
+func TestRestoreAfterADisturbedRemoval(t *testing.T) {
+	ctx := t.Context()
+	for what, c := range map[string]struct {
+		skew   time.Duration // of the node that begins
+		finish func(t *testing.T, s *stepwise, other *Tree)
+		want   string
+	}{
+		"another node overtakes it": {0, func(t *testing.T, s *stepwise, other *Tree) {
+			check(t, s.remove(ctx, s.a))
+			check(t, other.Remove(ctx, "/d", true))
+			check(t, ignore(s.remove(ctx, s.e), fs.ErrNotExist))
+			check(t, ignore(s.remove(ctx, s.d), fs.ErrNotExist))
+		}, "a b"},
+		"it is interrupted, and a slower node repeats it": {skew, func(t *testing.T, s *stepwise, other *Tree) {
+			check(t, s.remove(ctx, s.a))
+			check(t, other.Remove(ctx, "/d", true))
+		}, "a b"},
+		"a file is saved twice just before its directory goes": {0, func(t *testing.T, s *stepwise, other *Tree) {
+			check(t, s.empty(ctx, "/d/e"))
+			mustWrite(t, other, "/d/e/c", "old")
+			mustWrite(t, other, "/d/e/c", "new")
+			for _, folder := range []namespace.Entry{s.e, s.d} {
+				check(t, s.discard(ctx, folder))
+				check(t, s.sweep(ctx, folder))
+			}
+		}, "a b new"},
+	} {
+		for _, names := range [][]string{{"/d"}, {"/d/e/a", "/d"}} {
+			t.Run(fmt.Sprint(what, names), func(t *testing.T) {
+				t.Parallel()
+				trees, _ := skewedTrees(t, c.skew, 0)
+				c.finish(t, beginStepwise(t, trees[0]), trees[1])
+
+				for _, name := range names {
+					_, err := trees[1].Restore(ctx, name, api.RestoreOptions{}, nil)
+					check(t, err)
+				}
+				if got := contents(t, trees[1]); got != c.want {
+					t.Errorf("the files hold %q, want %q", got, c.want)
+				}
+			})
+		}
 	}
 }
 

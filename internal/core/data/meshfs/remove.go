@@ -55,9 +55,8 @@ func (r removal) run(ctx context.Context, name string) error {
 		return fmt.Errorf("%w: / cannot be removed", api.ErrInput)
 	}
 	e, err := r.lookup(ctx, clean)
-	r.at = newRemovalTime(r.clock)
-	if r.all && e.Info.Kind == api.KindFolder {
-		r.root = clean
+	if err == nil {
+		err = r.begin(ctx, e)
 	}
 	if err == nil {
 		err = r.remove(ctx, e)
@@ -71,6 +70,25 @@ func (r removal) run(ctx context.Context, name string) error {
 	}
 	r.touchParent(ctx, clean)
 	return nil
+}
+
+// begin prepares the removal of e.
+//
+// A recursive removal first writes its directory unchanged, which records the time there. If it is interrupted, a
+// node with a slower clock then dates the repetition after it.
+func (r *removal) begin(ctx context.Context, e namespace.Entry) error {
+	r.at = newRemovalTime(r.clock)
+	if !r.all || r.permanent || e.Info.Kind != api.KindFolder {
+		return nil
+	}
+
+	r.root = e.Key
+	return r.update(ctx, e.Key, func(s protocol.FileState, _ namespace.Author) (protocol.FileState, error) {
+		if !e.IsIn(s) {
+			return s, errUnchanged
+		}
+		return s, nil
+	})
 }
 
 // remove removes e, or whatever replaces it in the meantime.
@@ -135,7 +153,7 @@ func (r removal) sweep(ctx context.Context, dir namespace.Entry) error {
 	}
 
 	hasLaterItems := r.at.after(dir.Changed).After(discarded)
-	if dir.Key == r.root && hasLaterItems { // they would be listed as another removal
+	if hasLaterItems { // they would seem to be from a later directory
 		return cmp.Or(err, r.keep(ctx, dir))
 	}
 	return err

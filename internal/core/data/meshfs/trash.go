@@ -43,13 +43,13 @@ func (t *Tree) putMark(ctx context.Context, mark trash.Mark) error {
 	})
 }
 
-// putItem writes an item. If two recursive removals of one directory overlap, its item keeps the later time, so that
+// putItem writes an item. If two recursive removals of one path overlap, each directory keeps the later time, so that
 // the contents that either has removed belong to it.
 func (t *Tree) putItem(ctx context.Context, item trash.Item) error {
 	return t.changeTrash(ctx, item.Name(), func(current *protocol.Entry) (*protocol.Entry, error) {
 		other, found := trash.Decode(current, t.cfg.Clock())
-		areBothRoots := found && item.Root == item.Info.Path && other.Root == item.Root
-		if areBothRoots && other.Removed.After(item.Removed) {
+		isOfSameRoot := found && item.Root != "" && other.Root == item.Root
+		if isOfSameRoot && item.Info.Kind == api.KindFolder && other.Removed.After(item.Removed) {
 			return nil, errUnchanged
 		}
 		return &protocol.Entry{Value: item.Encode()}, nil

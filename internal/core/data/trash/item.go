@@ -34,7 +34,7 @@ type Item struct {
 	Removed time.Time
 	// Replaced means that it was overwritten.
 	Replaced bool
-	// Root is the directory whose recursive removal took the item, or "". The item of Root is the latest of them.
+	// Root is the directory whose recursive removal took the item, or "". A directory is never dated before its contents.
 	Root string
 	// Backup means that the file was the old version of another one, which a program had renamed for a save.
 	Backup bool
