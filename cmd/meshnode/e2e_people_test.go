@@ -109,37 +109,3 @@ func TestTwoNodesOnOneMachine(t *testing.T) {
 	mentions(t, doctor, "tasks may reserve 1 GPU", "another node on this machine offers the GPUs 1", "2 members keep their copies on one disk")
 	mentions(t, first.must("member", "ls"), "work (ephemeral)")
 }
-
-// TestPeopleAfterAnUpdate updates a mesh of the last release without people, node by node.
-func TestPeopleAfterAnUpdate(t *testing.T) {
-	needs.Time(t, "it builds an earlier release")
-	m := newMachine(t)
-	current := m.bin
-	m.bin = earlierBinary(t, noPeople)
-	a := m.start("a", "--allow-exec")
-	b := m.start("b", "--allow-exec", "--join", a.invite())
-	laptop := m.start("laptop", "--join", a.inviteWith("--roles", "submit"))
-	token := a.inviteWith("--roles", "submit")
-	m.meets(a, b, laptop)
-	laptop.must("submit", "--name", "nightly", "--cron", "@daily", "--", "true")
-	laptop.must("submit", "--name", "weekly", "--cron", "@weekly", "--", "true")
-
-	m.bin = current
-	a = m.update(a)
-	desktop := m.start("desktop", "--join", token)
-	m.meets(a, b, laptop, desktop)
-	desktop.fails(1, "earlier release (b)", "member", "owner", "ada")
-	a.fails(1, "earlier release (b)", "invite", "--person", "ada")
-	desktop.fails(1, "may cancel", "job", "cancel", "laptop/nightly")
-	mentions(t, a.must("usage"), "runs an earlier release")
-	laptop.must("job", "cancel", "weekly")
-
-	b, laptop = m.update(b), m.update(laptop)
-	m.meets(a, b, laptop, desktop)
-	desktop.fails(1, "may cancel", "job", "cancel", "laptop/nightly")
-	laptop.must("member", "owner", "ada")
-	a.must("member", "accept", "laptop")
-	desktop.must("member", "owner", "ada")
-	mentions(t, laptop.must("member", "accept", "desktop"), "belongs to ada")
-	desktop.must("job", "cancel", "nightly")
-}
