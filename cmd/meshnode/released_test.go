@@ -33,6 +33,12 @@ func TestReleasedCommands(t *testing.T) {
 		line = strings.TrimSuffix(line, "\n")
 		if successor, ok := accepted[line]; ok {
 			delete(accepted, line)
+			if successor == "" {
+				if slices.Contains(current, line) {
+					t.Errorf("accepted as removed, but still there: %s", line)
+				}
+				continue
+			}
 			line = successor
 		}
 		if !slices.Contains(current, line) {
@@ -44,7 +50,7 @@ func TestReleasedCommands(t *testing.T) {
 	}
 }
 
-// acceptedFlags maps lines of the baseline to those that replace them on purpose.
+// acceptedFlags maps lines of the baseline to those that replace them on purpose, or to "" if they are removed.
 func acceptedFlags(t *testing.T) map[string]string {
 	text, err := os.ReadFile("../../.ci/released/accepted.txt")
 	if err != nil {

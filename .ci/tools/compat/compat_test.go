@@ -15,6 +15,16 @@ type Spec struct {
 }
 type Step struct{ Count int }
 func (s *Spec) Check(Step) error { return nil }
+func (s *Spec) Hidden() {}
+`
+
+// nodeAPI has names that the pages show, that an example uses, and that nothing mentions.
+const nodeAPI = `
+type Config struct{ Dir string; Guests *pool.Pool }
+func Start(cfg Config, specs ...Spec) {}
+func Stop() {}
+func Unused() {}
+type Record struct{ ID int "json:\"id\"" }
 `
 
 // released is a small module with one of everything that compat checks.
@@ -22,8 +32,17 @@ var released = map[string]string{
 	"go.mod": "module example.com/m\n\ngo 1.27\n",
 	"node/node.go": `package node
 import "example.com/m/internal/pool"
-type Config struct{ Guests *pool.Pool }
-` + spec,
+` + nodeAPI + spec,
+	"README.md": "Set `Config.Dir`, and call `node.Start` after `Spec.Check`.\n",
+	"examples/stop/main.go": `package main
+import "example.com/m/node"
+func main() { node.Stop() }
+`,
+	"node/call/call.go": `package call
+type Job[T any] struct{}
+func (Job[T]) Wait() (value T) { return value }
+type Host interface{ Name() string }
+`,
 	"internal/pool/pool.go": "package pool\ntype Pool struct{ Size int }\n",
 	"internal/server/server.go": `package server
 type kind struct { code string; sentinel error; status int }
@@ -49,10 +68,11 @@ var moved = map[string]string{
 	"go.mod": released["go.mod"],
 	"node/node.go": `package node
 import ("example.com/m/api"; "example.com/m/internal/exec/pool")
-type Config struct{ Guests *pool.Pool }
 type Spec = api.Spec
 type Step = api.Step
-`,
+` + nodeAPI,
+	"README.md":                  released["README.md"],
+	"node/call/call.go":          released["node/call/call.go"],
 	"api/api.go":                 "package api\n" + spec,
 	"internal/exec/pool/pool.go": released["internal/pool/pool.go"],
 	"internal/server/server.go":  released["internal/server/server.go"],
@@ -120,13 +140,22 @@ func TestChanges(t *testing.T) {
 type printer interface{ print() }
 type disk struct{}
 func (disk) print() { printJSON(struct{ Free int }{}) }`, ""},
-		{"moved field removed", "Count int", "", "Step.Count: removed"},
-		{"moved field retyped", "Count int", "Count int64", "Step.Count: changed from int to int64"},
-		{"moved type not comparable", "Count int", "Count int; more []int", "Step: old is comparable, new is not"},
-		{"moved method removed", "Check(", "check(", "(*Spec).Check: removed"},
-		{"moved method retyped", "Check(Step)", "Check(*Step)", "(*Spec).Check: changed"},
-		{"alias replaced by a copy", "Step = api.Step", "Step api.Step", "Step: split into"},
-		{"internal field removed", "Size int", "", "Pool.Size: removed"},
+		{"parameter renamed", "cfg Config", "c Config", ""},
+		{"type parameter renamed", "[T]) Wait() (value T)", "[V]) Wait() (value V)", ""},
+		{"undocumented function removed", "func Unused() {}", "", ""},
+		{"undocumented method removed", "Hidden(", "hidden(", ""},
+		{"undocumented JSON type removed", "type Record", "type record", ""},
+		{"hook removed", "Guests *", "guests *", ""},
+		{"shown function changed", "specs ...Spec", "specs []Spec", "node.Start func(node.Config, ...node.Spec): removed"},
+		{"shown field removed", "Dir string;", "", "node.Config.Dir field string: removed"},
+		{"function of an example removed", "func Stop() {}", "", "node.Stop func(): removed"},
+		{"method of a documented package removed", "Wait()", "wait()", "node/call.Job.Wait func() T0: removed"},
+		{"interface extended", "Name() string", "Name() string; Close()", "node/call.Host interface{Name() string}: removed"},
+		{"moved field removed", "Count int", "", "node.Step.Count field int: removed"},
+		{"moved field retyped", "Count int", "Count int64", "node.Step.Count field int: removed"},
+		{"moved method removed", "Check(", "check(", "node.Spec.Check func(node.Step) error: removed"},
+		{"moved method retyped", "Check(Step)", "Check(*Step)", "node.Spec.Check func(node.Step) error: removed"},
+		{"alias replaced by a copy", "Step = api.Step", "Step api.Step", "node.Spec.Steps field []node.Step: removed"},
 		{"JSON field renamed", `\"name\"`, `\"title\"`, "type node.Spec $.name string"},
 		{"JSON field made optional", `\"name\"`, `\"name,omitempty\"`, "type node.Spec $.name string"},
 		{"reply field retyped", "Bytes int", "Bytes string", "route GET /v1/size output $.bytes integer"},

@@ -1,242 +1,229 @@
 package main
 
 import (
-	"bytes"
-	"compress/gzip"
-	"errors"
 	"fmt"
-	"go/token"
 	"go/types"
 	"slices"
 	"strings"
-
-	"golang.org/x/exp/apidiff"
-	"golang.org/x/tools/go/gcexportdata"
 )
 
-// public returns the packages that another module can import.
-func (m *module) public() []*types.Package {
-	var out []*types.Package
+// public returns the packages that another module can import, by their directories.
+func (m *module) public() map[string]*types.Package {
+	out := map[string]*types.Package{}
 	for _, p := range m.packages {
 		if p.Name != "main" && !isInternal(p.PkgPath) {
-			out = append(out, p.Types)
+			out[m.dir(p.Types)] = p.Types
 		}
 	}
-	slices.SortFunc(out, func(a, b *types.Package) int { return strings.Compare(a.Path(), b.Path()) })
 	return out
+}
+
+// dir returns the directory of one of the module's packages.
+func (m *module) dir(p *types.Package) string { return strings.TrimPrefix(p.Path(), m.path+"/") }
+
+// owns reports whether an object is declared in the module.
+func (m *module) owns(obj types.Object) bool {
+	return obj.Pkg() != nil && within(obj.Pkg().Path(), m.path)
 }
 
 func isInternal(path string) bool { return slices.Contains(strings.Split(path, "/"), "internal") }
 
-// exportAPI returns the packages' compressed export data. The empty file set leaves out source
-// positions, which would name directories of the machine that wrote the data.
-func exportAPI(pkgs []*types.Package) ([]byte, error) {
-	var buf bytes.Buffer
-	w := gzip.NewWriter(&buf)
-	if err := gcexportdata.WriteBundle(w, token.NewFileSet(), pkgs); err != nil {
-		return nil, err
+// lookup resolves a name such as "node/call.Define" or "node.Config.Dir". It returns nil if there is none.
+func (m *module) lookup(name string) types.Object {
+	parts := strings.Split(name, ".")
+	pkg := m.public()[parts[0]]
+	if pkg == nil || len(parts) < 2 {
+		return nil
 	}
-	err := w.Close()
-	return buf.Bytes(), err
-}
-
-// compareAPI returns the incompatible changes between two versions of a module's public packages,
-// given as export data.
-//
-// apidiff compares one package at a time, and identifies a type of any other package by its name
-// and import path alone. It would reject a type that moved behind an alias, and would not look
-// inside a type of an internal package. So compareAPI gives all packages of the module the same
-// import path, which makes moves invisible to apidiff. It then pairs each moved or internal type
-// with its successor, and runs apidiff on that pair.
-func compareAPI(modulePath string, releasedData, currentData []byte) (facts, error) {
-	c := comparison{
-		module:     modulePath,
-		dirs:       map[*types.Package]string{},
-		successors: map[*types.Named]*types.Named{},
-		findings:   facts{},
+	obj := pkg.Scope().Lookup(parts[1])
+	if obj == nil || len(parts) == 2 {
+		return obj
 	}
-	released, err := c.load(releasedData)
-	if err != nil {
-		return nil, fmt.Errorf("reading the baseline's %s: %w", goFile, err)
-	}
-	current, err := c.load(currentData)
-	if err != nil {
-		return nil, fmt.Errorf("reading the current API: %w", err)
-	}
-	for _, old := range released {
-		i := slices.IndexFunc(current, func(p *types.Package) bool { return c.dirs[p] == c.dirs[old] })
-		if i < 0 {
-			c.findings.add("go %s: package removed", c.dirs[old])
-			continue
-		}
-		c.diff(c.dirs[old], old, current[i])
-		for _, name := range old.Scope().Names() {
-			if token.IsExported(name) {
-				c.pairObjects(old.Scope().Lookup(name), current[i].Scope().Lookup(name))
-			}
-		}
-	}
-	return c.findings, nil
-}
-
-type comparison struct {
-	module     string
-	dirs       map[*types.Package]string // where each package of the module really is
-	successors map[*types.Named]*types.Named
-	findings   facts
-}
-
-// load imports export data, giving every package of the module the module's own path.
-func (c *comparison) load(data []byte) ([]*types.Package, error) {
-	r, err := gzip.NewReader(bytes.NewReader(data))
-	if err != nil {
-		return nil, err
-	}
-	mentioned := map[string]*types.Package{}
-	pkgs, err := gcexportdata.ReadBundle(r, token.NewFileSet(), mentioned)
-	if err != nil {
-		return nil, err
-	}
-	if len(pkgs) == 0 {
-		return nil, errors.New("no packages")
-	}
-	for path, p := range mentioned {
-		if dir, ok := strings.CutPrefix(path, c.module+"/"); ok {
-			c.dirs[p] = dir
-			setPath(p, c.module)
-		}
-	}
-	return pkgs, nil
-}
-
-// setPath changes a package's import path in place, so that its objects still point to it.
-func setPath(p *types.Package, path string) {
-	scope := p.Scope()
-	*p = *types.NewPackage(path, p.Name())
-	for _, name := range scope.Names() {
-		p.Scope().Insert(scope.Lookup(name))
-	}
-}
-
-func (c *comparison) diff(dir string, old, cur *types.Package) {
-	for _, change := range apidiff.Changes(old, cur).Changes {
-		if !change.Compatible {
-			c.findings.add("go %s: %s", dir, strings.ReplaceAll(change.Message, c.module+".", ""))
-		}
-	}
-}
-
-func (c *comparison) pairObjects(old, cur types.Object) {
-	if cur != nil {
-		c.pair(old.Type(), cur.Type())
-	}
-}
-
-// pair walks two versions of a type in step and compares the named types that it reaches. It stops
-// where their shapes differ, because apidiff reports that.
-func (c *comparison) pair(old, cur types.Type) {
-	cur = types.Unalias(cur)
-	switch old := types.Unalias(old).(type) {
-	case *types.Named:
-		if cur, ok := cur.(*types.Named); ok {
-			for i := range min(old.TypeArgs().Len(), cur.TypeArgs().Len()) {
-				c.pair(old.TypeArgs().At(i), cur.TypeArgs().At(i))
-			}
-			c.pairNamed(old.Origin(), cur.Origin())
-		}
-	case *types.Signature:
-		if cur, ok := cur.(*types.Signature); ok {
-			c.pairTuples(old.Params(), cur.Params())
-			c.pairTuples(old.Results(), cur.Results())
-		}
-	case *types.Struct:
-		for field := range old.Fields() {
-			if field.Exported() || field.Embedded() {
-				c.pairObjects(field, member(cur, field.Name()))
-			}
-		}
-	case *types.Map:
-		if cur, ok := cur.(*types.Map); ok {
-			c.pair(old.Key(), cur.Key())
-			c.pair(old.Elem(), cur.Elem())
-		}
-	case container:
-		if cur, ok := cur.(container); ok {
-			c.pair(old.Elem(), cur.Elem())
-		}
-	}
-}
-
-// container is a pointer, slice, array or channel type.
-type container interface {
-	types.Type
-	Elem() types.Type
-}
-
-func (c *comparison) pairTuples(old, cur *types.Tuple) {
-	for i := range min(old.Len(), cur.Len()) {
-		c.pairObjects(old.At(i), cur.At(i))
-	}
-}
-
-func (c *comparison) pairNamed(old, cur *types.Named) {
-	name, from, to := old.Obj().Name(), c.dirs[old.Obj().Pkg()], c.dirs[cur.Obj().Pkg()]
-	if from == "" || to == "" {
-		return // outside the module
-	}
-	if name != cur.Obj().Name() && from != to {
-		return // a different type, which apidiff reports
-	}
-	if first, seen := c.successors[old]; seen {
-		if first != cur {
-			c.findings.add("go %s: %s: split into two distinct types", from, name)
-		}
-		return
-	}
-	c.successors[old] = cur
-	if from != to || isInternal(from) {
-		c.diff(from, isolate(old, name), isolate(cur, name))
-	}
-	c.pair(old.Underlying(), cur.Underlying())
-	for _, receiver := range []types.Type{old, types.NewPointer(old)} {
-		for method := range types.NewMethodSet(receiver).Methods() {
-			if method.Obj().Exported() {
-				c.pairObjects(method.Obj(), member(cur, method.Obj().Name()))
-			}
-		}
-	}
+	return member(obj.Type(), parts[2])
 }
 
 // member returns the field or method of t with the given name, or nil.
 func member(t types.Type, name string) types.Object {
-	if s, ok := t.(*types.Struct); ok {
-		for field := range s.Fields() {
-			if field.Name() == name {
-				return field
-			}
-		}
-	}
 	obj, _, _ := types.LookupFieldOrMethod(t, true, nil, name)
 	return obj
 }
 
-// isolate returns a package that declares only a copy of t, with its methods.
-func isolate(t *types.Named, name string) *types.Package {
-	pkg := types.NewPackage(t.Obj().Pkg().Path(), t.Obj().Pkg().Name())
-	if !token.IsExported(name) {
-		name = "X" + name // apidiff skips unexported names, but callers can reach this type
+// definition returns the declaration of the named type that a type name stands for, or nil.
+func definition(obj types.Object) *types.TypeName {
+	if _, ok := obj.(*types.TypeName); !ok {
+		return nil
 	}
-	clone := types.NewNamed(types.NewTypeName(token.NoPos, pkg, name, nil), t.Underlying(), nil)
-	for method := range t.Methods() {
-		sig := method.Signature()
-		var receiver types.Type = clone
-		if _, ok := sig.Recv().Type().(*types.Pointer); ok {
-			receiver = types.NewPointer(clone)
+	named, ok := types.Unalias(obj.Type()).(*types.Named)
+	if !ok {
+		return nil
+	}
+	return named.Obj()
+}
+
+// goFacts describes each of the names that exists, in a line that starts with the name:
+//
+//	node.Config struct
+//	node.Config.Dir field string
+//	node.Start func(context.Context, node.Config) (*node.Node, error)
+//
+// A type is called by the first of the names that stands for it, wherever it is declared. The lines
+// therefore stay the same when a type moves and leaves an alias.
+func goFacts(m *module, names []string) facts {
+	p := printer{module: m, names: map[*types.TypeName]string{}}
+	for _, name := range slices.Backward(slices.Sorted(slices.Values(names))) {
+		if t := definition(m.lookup(name)); t != nil && m.owns(t) {
+			p.names[t] = name
 		}
-		recv := types.NewParam(token.NoPos, pkg, "", receiver)
-		sig = types.NewSignatureType(recv, nil, nil, sig.Params(), sig.Results(), sig.Variadic())
-		clone.AddMethod(types.NewFunc(token.NoPos, pkg, method.Name(), sig))
 	}
-	pkg.Scope().Insert(clone.Obj())
-	return pkg
+
+	out := facts{}
+	for _, name := range names {
+		if obj := m.lookup(name); obj != nil {
+			out.add("%s %s", name, p.object(name, obj))
+		}
+	}
+	return out
+}
+
+// printer writes types without what a caller cannot depend on, such as the names of parameters.
+type printer struct {
+	module *module
+	names  map[*types.TypeName]string
+}
+
+func (p printer) object(name string, obj types.Object) string {
+	switch obj := obj.(type) {
+	case *types.Const:
+		return "const " + p.text(obj.Type())
+	case *types.Var:
+		if obj.IsField() {
+			return "field " + p.text(obj.Type())
+		}
+		return "var " + p.text(obj.Type())
+	case *types.TypeName:
+		if t := definition(obj); t != nil && p.names[t] == name {
+			return p.declaration(t.Type().(*types.Named))
+		}
+		return "= " + p.text(obj.Type())
+	}
+	return p.text(obj.Type())
+}
+
+// declaration describes a named type. The fields of a struct have their own lines, so that it may get more.
+func (p printer) declaration(t *types.Named) string {
+	text := "struct"
+	if _, ok := t.Underlying().(*types.Struct); !ok {
+		text = p.text(t.Underlying())
+	}
+	return strings.TrimSpace(p.typeParameters(t.TypeParams()) + " " + text)
+}
+
+func (p printer) text(t types.Type) string {
+	switch t := types.Unalias(t).(type) {
+	case *types.Named:
+		return p.named(t)
+	case *types.TypeParam:
+		return fmt.Sprintf("T%d", t.Index())
+	case *types.Pointer:
+		return "*" + p.text(t.Elem())
+	case *types.Slice:
+		return "[]" + p.text(t.Elem())
+	case *types.Array:
+		return fmt.Sprintf("[%d]%s", t.Len(), p.text(t.Elem()))
+	case *types.Map:
+		return fmt.Sprintf("map[%s]%s", p.text(t.Key()), p.text(t.Elem()))
+	case *types.Chan:
+		kinds := map[types.ChanDir]string{types.SendRecv: "chan ", types.SendOnly: "chan<- ", types.RecvOnly: "<-chan "}
+		return kinds[t.Dir()] + p.text(t.Elem())
+	case *types.Signature:
+		return "func" + p.signature(t)
+	case *types.Struct:
+		var fields []string
+		for field := range t.Fields() {
+			fields = append(fields, field.Name()+" "+p.text(field.Type()))
+		}
+		return "struct{" + strings.Join(fields, "; ") + "}"
+	case *types.Interface:
+		return p.interfaceText(t)
+	default:
+		return t.String()
+	}
+}
+
+func (p printer) named(t *types.Named) string {
+	name, ok := p.names[t.Obj()]
+	switch {
+	case ok:
+	case p.module.owns(t.Obj()):
+		name = "(unnamed)" // a program cannot spell it, so its name may change
+	case t.Obj().Pkg() == nil:
+		name = t.Obj().Name()
+	default:
+		name = t.Obj().Pkg().Path() + "." + t.Obj().Name()
+	}
+
+	var arguments []string
+	for argument := range t.TypeArgs().Types() {
+		arguments = append(arguments, p.text(argument))
+	}
+	return name + bracketed(arguments)
+}
+
+// interfaceText lists the methods that a program must implement. No program can implement an interface with a
+// private method, which may therefore get more methods.
+func (p printer) interfaceText(t *types.Interface) string {
+	if t.Empty() {
+		return "any"
+	}
+	if !t.IsMethodSet() {
+		return t.String()
+	}
+	var methods []string
+	for method := range t.Methods() {
+		if !method.Exported() {
+			return "sealed interface"
+		}
+		methods = append(methods, method.Name()+p.signature(method.Signature()))
+	}
+	return "interface{" + strings.Join(methods, "; ") + "}"
+}
+
+func (p printer) signature(s *types.Signature) string {
+	parameters := p.tuple(s.Params())
+	if s.Variadic() {
+		last := len(parameters) - 1
+		parameters[last] = "..." + strings.TrimPrefix(parameters[last], "[]")
+	}
+	text := p.typeParameters(s.TypeParams()) + "(" + strings.Join(parameters, ", ") + ")"
+
+	switch results := p.tuple(s.Results()); len(results) {
+	case 0:
+		return text
+	case 1:
+		return text + " " + results[0]
+	default:
+		return text + " (" + strings.Join(results, ", ") + ")"
+	}
+}
+
+func (p printer) tuple(t *types.Tuple) (out []string) {
+	for v := range t.Variables() {
+		out = append(out, p.text(v.Type()))
+	}
+	return out
+}
+
+func (p printer) typeParameters(list *types.TypeParamList) string {
+	var out []string
+	for parameter := range list.TypeParams() {
+		out = append(out, p.text(parameter)+" "+p.text(parameter.Constraint()))
+	}
+	return bracketed(out)
+}
+
+func bracketed(list []string) string {
+	if len(list) == 0 {
+		return ""
+	}
+	return "[" + strings.Join(list, ", ") + "]"
 }

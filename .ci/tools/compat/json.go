@@ -15,16 +15,13 @@ import (
 // optional ends the line of a field that the encoder may omit.
 const optional = " optional"
 
-// jsonFacts lists the JSON fields of the public types, of each route and of each command. Fields
+// jsonFacts lists the JSON fields of the named Go types, of each route and of each command. Fields
 // are listed under the route or command, not under the Go type, so private types may be renamed.
-func jsonFacts(m *module) facts {
+func jsonFacts(m *module, goNames []string) facts {
 	out := facts{}
-	for _, p := range m.public() {
-		for _, name := range p.Scope().Names() {
-			t, ok := p.Scope().Lookup(name).(*types.TypeName)
-			if ok && t.Exported() && hasJSONTags(t.Type()) {
-				out.value("type "+strings.TrimPrefix(p.Path(), m.path+"/")+"."+name+" $", t.Type(), "", nil)
-			}
+	for _, name := range goNames {
+		if t, ok := m.lookup(name).(*types.TypeName); ok && hasJSONTags(t.Type()) {
+			out.value("type "+name+" $", t.Type(), "", nil)
 		}
 	}
 	servers := m.under(serverDirs...)
@@ -272,4 +269,10 @@ func basicKind(t *types.Basic) string {
 		return "number"
 	}
 	return "string"
+}
+
+// container is a pointer, slice, array or channel type.
+type container interface {
+	types.Type
+	Elem() types.Type
 }

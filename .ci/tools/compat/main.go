@@ -1,4 +1,4 @@
-// Command compat checks that a source tree still offers what a release offered: the public Go
+// Command compat checks that a source tree still offers what a release offered: the documented Go
 // API, the HTTP routes and error codes, and the JSON fields.
 //
 //	compat [-write] SOURCE BASELINE
@@ -25,7 +25,7 @@ import (
 
 // The files of a baseline.
 const (
-	goFile       = "go.export.gz"
+	goFile       = "go.txt"
 	httpFile     = "http.txt"
 	jsonFile     = "json.txt"
 	acceptedFile = "accepted.txt"
@@ -61,11 +61,12 @@ func main() {
 // module is a type-checked source tree.
 type module struct {
 	path     string
+	root     string // its directory
 	packages []*packages.Package
 }
 
 func load(dir string) (*module, error) {
-	mode := packages.NeedName | packages.NeedModule | packages.NeedImports |
+	mode := packages.NeedName | packages.NeedFiles | packages.NeedModule | packages.NeedImports |
 		packages.NeedTypes | packages.NeedSyntax | packages.NeedTypesInfo
 	pkgs, err := packages.Load(&packages.Config{Dir: dir, Mode: mode}, "./...")
 	if err != nil {
@@ -74,7 +75,7 @@ func load(dir string) (*module, error) {
 	if packages.PrintErrors(pkgs) > 0 || len(pkgs) == 0 {
 		return nil, fmt.Errorf("%s is not a module that compiles", dir)
 	}
-	return &module{path: pkgs[0].Module.Path, packages: pkgs}, nil
+	return &module{path: pkgs[0].Module.Path, root: pkgs[0].Module.Dir, packages: pkgs}, nil
 }
 
 // under returns the packages in and below the given directories of the module.
@@ -95,39 +96,39 @@ func (f facts) add(format string, args ...any) { f[fmt.Sprintf(format, args...)]
 // that is always present, but not the reverse.
 func (f facts) offers(line string) bool { return f[line] || f[strings.TrimSuffix(line, optional)] }
 
-func (m *module) facts() map[string]facts {
-	return map[string]facts{httpFile: httpFacts(m), jsonFile: jsonFacts(m)}
+// facts returns the facts for each file of a baseline. Those about Go cover only the given names.
+func (m *module) facts(goNames []string) map[string]facts {
+	return map[string]facts{goFile: goFacts(m, goNames), httpFile: httpFacts(m), jsonFile: jsonFacts(m, goNames)}
 }
 
 func record(m *module, baseline string) error {
-	for name, all := range m.facts() {
+	goNames, err := documentedNames(m)
+	if err != nil {
+		return err
+	}
+	for name, all := range m.facts(goNames) {
 		text := strings.Join(slices.Sorted(maps.Keys(all)), "\n") + "\n"
 		if err := os.WriteFile(filepath.Join(baseline, name), []byte(text), 0o644); err != nil {
 			return err
 		}
 	}
-	data, err := exportAPI(m.public())
-	if err != nil {
-		return err
-	}
-	return os.WriteFile(filepath.Join(baseline, goFile), data, 0o644)
+	return nil
 }
 
 func check(m *module, baseline string) error {
-	released, err := os.ReadFile(filepath.Join(baseline, goFile))
+	goLines, err := readLines(filepath.Join(baseline, goFile))
 	if err != nil {
 		return fmt.Errorf("reading the baseline: %w", err)
 	}
-	exported, err := exportAPI(m.public())
-	if err != nil {
-		return err
+	var goNames []string
+	for _, line := range goLines {
+		name, _, _ := strings.Cut(line, " ")
+		goNames = append(goNames, name)
 	}
-	findings, err := compareAPI(m.path, released, exported)
-	if err != nil {
-		return err
-	}
+
+	findings := facts{}
 	checked := 0
-	for name, current := range m.facts() {
+	for name, current := range m.facts(goNames) {
 		lines, err := readLines(filepath.Join(baseline, name))
 		if err != nil {
 			return fmt.Errorf("reading the baseline: %w", err)
@@ -156,7 +157,7 @@ func check(m *module, baseline string) error {
 	if len(findings) > 0 {
 		return errors.New("incompatible with the release:\n" + strings.Join(slices.Sorted(maps.Keys(findings)), "\n"))
 	}
-	fmt.Printf("compatible: the Go API, and %d routes, error codes and JSON fields\n", checked)
+	fmt.Printf("compatible: %d Go names, routes, error codes and JSON fields\n", checked)
 	return nil
 }
 
