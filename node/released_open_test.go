@@ -15,7 +15,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/meshnode/meshnode/internal/base/lifetime"
 	"github.com/meshnode/meshnode/internal/testkit/needs"
 	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/protocol"
@@ -95,24 +94,7 @@ func checkReleasedSchedule(ctx context.Context, t *testing.T, n *node.Node, job 
 	if err := exec.Command("python3.11", "-c", "").Run(); err != nil {
 		needs.NotRun(t, "the stored environment needs python3.11: %v", err)
 	}
-	runs := map[string]node.LogEntry{}
-	var err error
-	hasRunAgain := func() bool {
-		err = n.Logs(ctx, job, func(e node.LogEntry) error {
-			runs[e.Task] = e
-			return nil
-		})
-		return len(runs) > 1
-	}
-	if !lifetime.Poll(ctx, 20*time.Millisecond, hasRunAgain) {
-		t.Fatalf("the schedule has not run again: %+v, %v", runs, err)
-	}
-	for _, run := range runs {
-		if run.Failed != "" || run.CommandsFailed > 0 {
-			t.Errorf("a run failed: %+v", run)
-		}
-		wantText(t, run.Log, "from a package, from the tree, from the project, emases nepo\n")
-	}
+	awaitSecondRun(ctx, t, n, job, "from a package, from the tree, from the project, emases nepo\n")
 }
 
 // needsLabel calls needs.NotRun unless the node has found that a feature works on this machine.
