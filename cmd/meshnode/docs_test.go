@@ -36,9 +36,15 @@ var (
 // docPages returns the README and the pages in the given directories of docs, by path.
 func docPages(t *testing.T, dirs ...string) map[string]string {
 	t.Helper()
-	names := []string{filepath.Join(repoRoot, "README.md")}
+	return docPagesOf(t, repoRoot, dirs...)
+}
+
+// docPagesOf is like docPages for the source tree at root.
+func docPagesOf(t *testing.T, root string, dirs ...string) map[string]string {
+	t.Helper()
+	names := []string{filepath.Join(root, "README.md")}
 	for _, dir := range dirs {
-		found, err := filepath.Glob(filepath.Join(repoRoot, "docs", dir, "*.md"))
+		found, err := filepath.Glob(filepath.Join(root, "docs", dir, "*.md"))
 		if err != nil || len(found) == 0 {
 			t.Fatalf("no pages in docs/%s: %v", dir, err)
 		}
@@ -50,7 +56,7 @@ func docPages(t *testing.T, dirs ...string) map[string]string {
 		if err != nil {
 			t.Fatal(err)
 		}
-		pages[strings.TrimPrefix(filepath.ToSlash(name), "../../")] = string(text)
+		pages[filepath.ToSlash(strings.TrimPrefix(name, root+string(filepath.Separator)))] = string(text)
 	}
 	return pages
 }
@@ -87,7 +93,7 @@ func TestQuickstart(t *testing.T) {
 	if !ok {
 		t.Fatalf("%s does not exist", quickstart)
 	}
-	runDocExamples(t, map[string]string{quickstart: page}, "--allow-exec")
+	runDocExamples(t, repoRoot, map[string]string{quickstart: page}, "--allow-exec")
 }
 
 // runDocExamples runs the code blocks of pages against real nodes on loopback. The blocks of a page
@@ -95,8 +101,8 @@ func TestQuickstart(t *testing.T) {
 // firstSteps, or its first runnable block starts a node. See docBlock for the markup.
 //
 // The nodes get execFlag wherever a page says --allow-exec. A page that says --sandbox needs a kernel
-// that supports it.
-func runDocExamples(t *testing.T, pages map[string]string, execFlag string) {
+// that supports it. The files that the blocks read come from the source tree at root.
+func runDocExamples(t *testing.T, root string, pages map[string]string, execFlag string) {
 	for name, page := range pages {
 		blocks, err := parseDocBlocks(page)
 		if err != nil {
@@ -109,7 +115,7 @@ func runDocExamples(t *testing.T, pages map[string]string, execFlag string) {
 			continue
 		}
 		t.Run(strings.TrimSuffix(filepath.Base(name), ".md"), func(t *testing.T) {
-			s := newDocSession(t)
+			s := newDocSession(t, root)
 			s.execFlag = execFlag
 			if !slices.Contains(firstSteps, name) && !startsNode(blocks[first]) {
 				s.start(defaultDir, "--name", "one", "--allow-exec")
@@ -175,7 +181,7 @@ type docSession struct {
 	execFlag string // replaces --allow-exec
 }
 
-func newDocSession(t *testing.T) *docSession {
+func newDocSession(t *testing.T, root string) *docSession {
 	s := &docSession{machine: newMachine(t), nodes: map[string]*process{}}
 	needs.Tools(t, "bash")
 	work := t.TempDir()
@@ -186,7 +192,7 @@ func newDocSession(t *testing.T) *docSession {
 		}
 	}
 	for _, dir := range []string{"docs", "examples"} {
-		check(os.CopyFS(filepath.Join(work, dir), os.DirFS(filepath.Join(repoRoot, dir))))
+		check(os.CopyFS(filepath.Join(work, dir), os.DirFS(filepath.Join(root, dir))))
 	}
 	copyFile(t, filepath.Join(repoRoot, "LICENSE"), filepath.Join(work, "LICENSE"))
 	bin, err := filepath.Abs(s.bin)

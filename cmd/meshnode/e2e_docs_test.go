@@ -10,19 +10,19 @@ import (
 
 // examplePages returns the pages whose code blocks run: the README, the manual, and the page of the
 // reference that has a worked example.
-func examplePages(t *testing.T) map[string]string {
+func examplePages(t *testing.T, root string) map[string]string {
 	const worked = "docs/reference/inputs-and-results.md"
-	pages := docPages(t, "manual")
-	pages[worked] = docPages(t, "reference")[worked]
+	pages := docPagesOf(t, root, "manual")
+	pages[worked] = docPagesOf(t, root, "reference")[worked]
 	return pages
 }
 
 // TestDocExamples runs the code blocks of all pages but the quickstart.
 func TestDocExamples(t *testing.T) {
 	t.Parallel()
-	pages := examplePages(t)
+	pages := examplePages(t, repoRoot)
 	delete(pages, quickstart)
-	runDocExamples(t, pages, "--allow-exec")
+	runDocExamples(t, repoRoot, pages, "--allow-exec")
 }
 
 // TestDocExamplesInSandbox runs the blocks of all pages on nodes that confine their commands. It
@@ -30,5 +30,5 @@ func TestDocExamples(t *testing.T) {
 func TestDocExamplesInSandbox(t *testing.T) {
 	needs.Time(t, "it repeats every example")
 	needsSandbox(t)
-	runDocExamples(t, examplePages(t), "--sandbox")
+	runDocExamples(t, repoRoot, examplePages(t, repoRoot), "--sandbox")
 }

@@ -19,9 +19,9 @@ import (
 
 // updateWithLaptops updates a server and three laptops of a release, and makes the laptops portable.
 // One laptop is away until the others are done. Keys are swapped and a script runs throughout.
-func updateWithLaptops(t *testing.T, release string) {
+func updateWithLaptops(t *testing.T) {
 	m := newMachine(t)
-	current, old := m.bin, earlierBinary(t, release)
+	current, old := m.bin, earlierBinary(t, latest)
 	m.bin = old
 	server := m.start("server")
 	early := m.start("early", "--join", server.invite())

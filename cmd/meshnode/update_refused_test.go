@@ -17,7 +17,7 @@ import (
 
 // What a refused node's user reads, and what the user of the refusing node does.
 const (
-	adviceToOld     = "before 0.4.0; replace its binary, and start it with the same directory"
+	adviceToOld     = "before 0.6.0; replace its binary, and start it with the same directory"
 	adviceToCurrent = "update meshnode there"
 )
 
@@ -74,12 +74,12 @@ func refuseOlderNewcomer(t *testing.T) {
 	m := newMachine(t)
 	a := m.start("a")
 	token := a.invite()
-	m.bin = earlierBinary(t, noEvents)
+	m.bin = earlierBinary(t, refused)
 	old := m.wantFailedJoin("old", token, adviceToOld)
 	a.shows("older (update it)", "peer", "ls")
 	a.shows(adviceToCurrent, "doctor")
 
-	m.bin = earlierBinary(t, noPeople) // its hello is the same
+	m.bin = earlierBinary(t, latest)
 	m.meets(a, m.startUpdated(old, "--join", token))
 	if out, _, _ := a.run("doctor"); strings.Contains(out, "denied admission") {
 		t.Errorf("after the update, doctor says:\n%s", out)
@@ -89,11 +89,11 @@ func refuseOlderNewcomer(t *testing.T) {
 func refuseOlderInviter(t *testing.T) {
 	m := newMachine(t)
 	current := m.bin
-	m.bin = earlierBinary(t, noEvents)
+	m.bin = earlierBinary(t, refused)
 	old := m.start("old")
 	token := old.invite()
 	m.bin = current
-	m.wantFailedJoin("a", token, "before 0.4.0, which cannot share a mesh with this one: update it there")
+	m.wantFailedJoin("a", token, "before 0.6.0, which cannot share a mesh with this one: update it there")
 
 	old = m.update(old)
 	m.meets(old, m.start("a", "--join", token))
@@ -102,7 +102,7 @@ func refuseOlderInviter(t *testing.T) {
 func refuseOlderMember(t *testing.T) {
 	m := newMachine(t)
 	current := m.bin
-	m.bin = earlierBinary(t, noEvents)
+	m.bin = earlierBinary(t, refused)
 	nodes := m.startMesh("a", "old")
 	nodes[1].interrupt()
 	m.bin = current
@@ -120,14 +120,14 @@ func refuseOlderMember(t *testing.T) {
 	m.meets(a, m.update(old))
 }
 
-// refuseOlderInGossip joins a mesh in which a node of a supported release still admits the old one.
+// refuseOlderInGossip joins a mesh in which a node of the latest release still admits the old one.
 func refuseOlderInGossip(t *testing.T) {
 	m := newMachine(t)
 	current := m.bin
-	m.bin = earlierBinary(t, noPeople)
+	m.bin = earlierBinary(t, latest)
 	between := m.start("between", "--allow-exec")
 	token := between.invite() // it does not name the old node
-	m.bin = earlierBinary(t, noEvents)
+	m.bin = earlierBinary(t, refused)
 	old := m.start("old", "--allow-exec", "--join", between.invite())
 	m.meets(between, old)
 
@@ -169,7 +169,7 @@ func refuseOlderInGossip(t *testing.T) {
 // waits for it. check lets the scripts end, and looks for all of that on the given nodes.
 func startOlderMesh(m *machine) (nodes []*process, check func(nodes []*process)) {
 	t := m.t
-	m.bin = earlierBinary(t, noEvents)
+	m.bin = earlierBinary(t, refused)
 	nodes = m.startMesh("a", "b", "c", "d")
 	w := &ledger{t: t, files: map[string]*outcome{}, keys: map[string]*outcome{}}
 	for i, p := range nodes {
@@ -217,7 +217,7 @@ func updateOlderMeshTogether(t *testing.T) {
 	check(nodes)
 
 	nodes[0].interrupt()
-	nodes[0].wantRefusedBy(earlierBinary(t, noEvents))
+	nodes[0].wantRefusedBy(earlierBinary(t, refused))
 }
 
 // updateOlderMeshInTwoRounds takes the manual's other way, on which the mesh keeps running.

@@ -14,10 +14,10 @@ import (
 
 // updateDuringJobs updates three nodes one at a time, while the two others submit small jobs without a pause.
 // Every submission must succeed, and every job must have its result in the end.
-func updateDuringJobs(t *testing.T, release string) {
+func updateDuringJobs(t *testing.T) {
 	m := newMachine(t)
 	current := m.bin
-	m.bin = earlierBinary(t, release)
+	m.bin = earlierBinary(t, latest)
 	nodes := m.startMesh("a", "b", "c")
 
 	m.bin = current

@@ -3,7 +3,6 @@
 package main_test
 
 import (
-	"context"
 	"fmt"
 	"os"
 	"os/exec"
@@ -19,15 +18,10 @@ import (
 	"github.com/meshnode/meshnode/protocol"
 )
 
-// The releases. A mesh of this build admits nodes of the last two.
+// The commits of two releases.
 const (
-	format1    = "d07fb39" // the last commit that wrote stores of format 1
-	earlier    = "c9c2f13"
-	wholeFiles = "cabddc15" // the last release that neither spread files nor started attached jobs early
-	plainJobs  = "38942461" // 0.2.0, the last release without images, ranks, schedules and services
-	noEvents   = "78c05abf" // 0.3.0, the last release without events, portable nodes and preemption
-	noPeople   = "ae114bf3" // 0.4.0, the last release without people, durable calls, backups and restarts
-	latest     = "f4779dd9" // 0.5.0
+	latest  = "155df3e6e" // 0.6.0, the only release that may share a mesh with this build
+	refused = "f4779dd9"  // 0.5.0
 )
 
 // releaseBuilds maps a commit to a func() (string, error) that builds it once for all tests.
@@ -110,33 +104,29 @@ func (m *machine) startUpdated(p *process, args ...string) *process {
 	return m.start(p.name, append(args, "--allow-exec")...)
 }
 
-// TestMeshIsUpdated updates the nodes of a mesh one at a time, starting from each supported release.
+// TestMeshIsUpdated updates the nodes of a mesh of the latest release one at a time.
 func TestMeshIsUpdated(t *testing.T) {
-	needs.Time(t, "it builds earlier releases")
+	needs.Time(t, "it builds an earlier release")
 	t.Parallel()
-	for _, release := range []string{noPeople, latest} {
-		t.Run(release+"/writes", func(t *testing.T) { updateDuringWrites(t, release) })
-		t.Run(release+"/jobs", func(t *testing.T) { updateBetweenJobs(t, release) })
-		t.Run(release+"/stream", func(t *testing.T) { updateDuringJobs(t, release) })
-		t.Run(release+"/large files", func(t *testing.T) { updateWithLargeFiles(t, release) })
-	}
-	t.Run(noPeople+"/laptops", func(t *testing.T) { updateWithLaptops(t, noPeople) })
+	t.Run("waiting calls", updateUnderWaitingCalls)
+	t.Run("writes", updateDuringWrites)
+	t.Run("jobs", updateBetweenJobs)
+	t.Run("stream", updateDuringJobs)
+	t.Run("large files", updateWithLargeFiles)
+	t.Run("laptops", updateWithLaptops)
 }
 
-// TestMeshOfThreeReleases runs a script, a data job and a Python pool from each node, with the Python package
-// of that node's release. Each node also cancels a script of each other node.
-func TestMeshOfThreeReleases(t *testing.T) {
-	needs.Time(t, "it builds earlier releases")
+// TestMeshOfTwoReleases runs a script, a data job and a Python pool from each node, with the Python package
+// of that node's release. Each node also cancels a script of the other.
+func TestMeshOfTwoReleases(t *testing.T) {
+	needs.Time(t, "it builds an earlier release")
 	m := newMachine(t)
 	m.offerPython()
 	nodes := m.startMesh("current")
-	sources := []string{repoRoot}
-	for _, release := range []string{noPeople, latest} {
-		m.bin = earlierBinary(t, release)
-		nodes = append(nodes, m.start(release, "--allow-exec", "--join", nodes[len(nodes)-1].invite()))
-		sources = append(sources, releaseSource(t, release))
-	}
+	m.bin = earlierBinary(t, latest)
+	nodes = append(nodes, m.start("released", "--allow-exec", "--join", nodes[0].invite()))
 	m.meets(nodes...)
+	sources := []string{repoRoot, releaseSource(t, latest)}
 
 	input, text := largeInput(t)
 	for i, p := range nodes {
@@ -183,12 +173,11 @@ func (p *process) wantCancelledBy(other *process) {
 	}
 }
 
-// updateWithLargeFiles spreads a file after the first update. Its segments outlast the other updates, and an
-// attempt to go back to the release, which must refuse today's store.
-func updateWithLargeFiles(t *testing.T, release string) {
+// updateWithLargeFiles spreads a file after the first update. Its segments outlast the other updates.
+func updateWithLargeFiles(t *testing.T) {
 	m := newMachine(t)
-	current, old := m.bin, earlierBinary(t, release)
-	m.bin = old
+	current := m.bin
+	m.bin = earlierBinary(t, latest)
 	nodes := m.startMesh("a", "b", "c")
 	input, text := largeInput(t)
 	nodes[0].must("put", "--copies", "1", input, "/whole")
@@ -215,27 +204,15 @@ func updateWithLargeFiles(t *testing.T, release string) {
 		}
 		check("/spread")
 	}
-
-	nodes[2].interrupt()
-	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
-	defer cancel()
-	back := exec.CommandContext(ctx, old, "--dir", nodes[2].home, "start")
-	back.Env = append(os.Environ(), m.env...)
-	if out, err := back.CombinedOutput(); err == nil || !strings.Contains(string(out), "a later release") {
-		t.Errorf("the earlier release has started with %v: %s", err, out)
-	}
-	nodes[2] = m.startUpdated(nodes[2])
-	m.meets(nodes...)
-	check("/spread")
 }
 
 // updateBetweenJobs updates a mesh of a release one node at a time. It stays one mesh, in
 // which every node submits jobs and reads the results of the others. A script that waits throughout
 // finishes in the end, and so does the job that depends on it.
-func updateBetweenJobs(t *testing.T, release string) {
+func updateBetweenJobs(t *testing.T) {
 	m := newMachine(t)
 	current := m.bin
-	m.bin = earlierBinary(t, release)
+	m.bin = earlierBinary(t, latest)
 	nodes := m.startMesh("a", "b", "c")
 	submit := func(p *process, args ...string) string {
 		return strings.TrimSpace(p.must(append([]string{"submit"}, args...)...))

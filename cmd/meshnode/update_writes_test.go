@@ -17,10 +17,10 @@ import (
 
 // updateDuringWrites updates four nodes one at a time, and writes on an old and a new node after
 // each step. In the end, every node must have every write.
-func updateDuringWrites(t *testing.T, from string) {
+func updateDuringWrites(t *testing.T) {
 	m := newMachine(t)
 	current := m.bin
-	m.bin = earlierBinary(t, from)
+	m.bin = earlierBinary(t, latest)
 	nodes := []*process{m.start("a")}
 	for _, name := range []string{"b", "c", "d"} {
 		nodes = append(nodes, m.start(name, "--join", nodes[0].invite()))
