@@ -48,12 +48,6 @@ func (m *Mesh) invited(encoded []byte) bool {
 	return err == nil && chain.Inviter() == m.id.ID
 }
 
-// verifyLegacy checks and stores the chain of a peer that runs an earlier release.
-func (m *Mesh) verifyLegacy(p peer.ID, chain []byte) error {
-	_, err := m.roster.Admit(p, chain, m.cfg.Clock())
-	return err
-}
-
 // checkAlive returns an error if the failure detector must ignore the news that p is alive.
 func (m *Mesh) checkAlive(p peer.ID) error {
 	if m.gate.IsOlder(p) {
@@ -135,7 +129,7 @@ func (m *Mesh) refused(err error) {
 	if older, ok := errors.AsType[*auth.RefusedError](err); ok && errors.Is(err, auth.ErrOlder) {
 		endsJoin := m.isJoining() && older.By == m.id.Chain.Inviter()
 		if !endsJoin {
-			return // olderMembers has logged it
+			return // noteOlder has logged it
 		}
 	}
 	if m.isJoining() && !m.isWrongBootstrap(err) {

@@ -73,7 +73,7 @@ func newHost(cfg Config, id *auth.Identity, t *traffic, exits *exitLog, g *auth.
 	}
 	h, err := tcphost.New(tcphost.Config{
 		Key: id.Key, Resources: resources, Conns: conns, Transport: chooseTransport(cfg, spare), Security: auth.NewAdmission(g),
-		Muxer: g.Probing(&muxer{sharedProcess: cfg.Calm > 0}), Gater: gater, Circuits: circuits, UserAgent: "meshnode/" + cfg.Version,
+		Muxer: &muxer{sharedProcess: cfg.Calm > 0}, Gater: gater, Circuits: circuits, UserAgent: "meshnode/" + cfg.Version,
 		Addrs: func(own []ma.Multiaddr) []ma.Multiaddr { return append(slices.Clip(own), extra()...) },
 		Swarm: []swarm.Option{
 			swarm.WithMetrics(t), swarm.WithDialTimeout(link.DialTimeout), swarm.WithDialTimeoutLocal(link.DialTimeout),

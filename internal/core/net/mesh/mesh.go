@@ -119,7 +119,6 @@ func New(cfg Config) (*Mesh, error) {
 	m.departures.arrived.Store(time.Now().Unix())
 	m.view = view.New(id.ID, m.roster.IsMember)
 	m.view.Watch = cfg.Watch
-	m.view.Unproven = olderMembers{m}.mayInclude
 	m.exits.ownAddrs, m.exits.onExit = m.machineAddrs, m.noteExited
 
 	if err := m.loadState(now); err != nil {
@@ -127,8 +126,8 @@ func New(cfg Config) (*Mesh, error) {
 	}
 	m.gate = &auth.Gate{
 		ID: id.ID, Self: auth.Hello{Mesh: id.Mesh, Chain: id.Chain.Encode(), Region: id.Region, Version: auth.ProtocolVersion},
-		Roster: m.roster, Admit: m.admit, VerifyLegacy: m.verifyLegacy, Refused: m.rejectedInbound, IsRemoved: m.isRemoved,
-		RefusedBy: m.refusedInbound, Older: olderMembers{m}.refused,
+		Roster: m.roster, Admit: m.admit, Refused: m.rejectedInbound, IsRemoved: m.isRemoved,
+		RefusedBy: m.refusedInbound, Older: m.noteOlder,
 		Removed:   func(proof []protocol.Signed) { m.revoker.Apply(proof) },
 		Connected: m.isConnected, Wrap: m.activity.Track,
 	}

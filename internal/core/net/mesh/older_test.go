@@ -10,38 +10,18 @@ import (
 	"testing"
 	"time"
 
-	"github.com/libp2p/go-libp2p/core/host"
-	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
-	libp2p "github.com/libp2p/go-libp2p/core/protocol"
 
 	"github.com/meshnode/meshnode/internal/core/net/mesh/auth"
-	"github.com/meshnode/meshnode/internal/core/net/mesh/mark"
 	"github.com/meshnode/meshnode/internal/core/net/mesh/meshtest"
 	"github.com/meshnode/meshnode/internal/core/net/mesh/view"
-	"github.com/meshnode/meshnode/protocol"
 )
 
-// markless is a host that does not serve marks.
-type markless struct{ host.Host }
-
-func (h markless) SetStreamHandler(id libp2p.ID, f network.StreamHandler) {
-	if id != mark.Protocol {
-		h.Host.SetStreamHandler(id, f)
-	}
-}
-
-// launchRelease starts a node that looks like one of 0.3.0 or 0.4.0. Unlike those, it probes a peer of its
-// own kind, so two of them cannot connect.
-func launchRelease(t *testing.T, cfg Config, release string) *testNode {
+// launchOlder starts a node whose hello is that of 0.5.0.
+func launchOlder(t *testing.T, cfg Config) *testNode {
 	t.Helper()
-	cfg.Version = release
-	return launch(t, cfg, func(m *Mesh) {
-		m.gate.Self.Version = 2
-		if release == "0.3.0" {
-			m.host = markless{m.host}
-		}
-	})
+	cfg.Version = "0.5.0"
+	return launch(t, cfg, func(m *Mesh) { m.gate.Self.Version = 2 })
 }
 
 // warnings counts the warnings of a log.
@@ -66,16 +46,16 @@ func TestUnsupportedReleaseCannotJoin(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		current := start(t, testConfig(t))
 		cfg := joining(t, current)
-		old := launchRelease(t, cfg, "0.3.0")
-		if err := awaitExit(t, old); err == nil || !strings.Contains(err.Error(), "before 0.4.0; replace its binary") {
+		old := launchOlder(t, cfg)
+		if err := awaitExit(t, old); err == nil || !strings.Contains(err.Error(), "before 0.6.0; replace its binary") {
 			t.Fatalf("the join ends with %v", err)
 		}
 		if !isOlder(current, old.ID()) || len(current.Health().Strays) != 1 || current.Health().Accepted != 0 {
 			t.Errorf("the older members are %v, and the health is %+v", current.LegacyMembers(), current.Health())
 		}
 
-		// The oldest supported release says the same hello, and uses the same directory and token.
-		updated := launchRelease(t, cfg, "0.4.0")
+		// The updated node uses the same directory and token.
+		updated := start(t, cfg)
 		awaitAlive(t, 2, current, updated)
 		if isOlder(current, old.ID()) || len(current.Health().Strays) != 0 {
 			t.Errorf("after the update, the older members are %v, and the health is %+v", current.LegacyMembers(), current.Health())
@@ -85,7 +65,7 @@ func TestUnsupportedReleaseCannotJoin(t *testing.T) {
 
 func TestTokenOfUnsupportedReleaseIsRefused(t *testing.T) {
 	simulate(t, func(t *testing.T) {
-		old := launchRelease(t, testConfig(t), "0.3.0")
+		old := launchOlder(t, testConfig(t))
 		<-old.Ready()
 		err := awaitExit(t, launch(t, joining(t, old)))
 		if !errors.Is(err, auth.ErrOlder) || !strings.Contains(err.Error(), "update it there") {
@@ -111,7 +91,7 @@ func TestUnsupportedMemberIsNeverLive(t *testing.T) {
 
 		oldCfg.Join = ""
 		accepted := current.Health().Accepted
-		old = launchRelease(t, oldCfg, "0.3.0")
+		old = launchOlder(t, oldCfg)
 		for range 300 {
 			time.Sleep(time.Second)
 			if slices.Contains(current.Alive(), old.ID()) || current.Connected(old.ID()) {
@@ -131,7 +111,7 @@ func TestUnsupportedMemberIsNeverLive(t *testing.T) {
 	})
 }
 
-// TestGossipDoesNotMakeUnsupportedMemberLive stands in for a member of 0.4.0, which gossips about both nodes.
+// TestGossipDoesNotMakeUnsupportedMemberLive stands in for a member of 0.6.0, which gossips about both nodes.
 func TestGossipDoesNotMakeUnsupportedMemberLive(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		current := start(t, testConfig(t))
@@ -141,55 +121,13 @@ func TestGossipDoesNotMakeUnsupportedMemberLive(t *testing.T) {
 		first.Kill()
 		awaitAlive(t, 1, current)
 		p := first.ID()
-
-		current.view.MarkUp(p, view.Meta{Version: "0.4.0", Boot: 1}, time.Now())
-		if !slices.Contains(current.Alive(), p) {
-			t.Error("a supported member is not live before it has connected")
-		}
-		current.view.MarkUp(p, view.Meta{Version: "0.3.0", Boot: 2}, time.Now())
-		if slices.Contains(current.Alive(), p) || stateOf(current, p) != "" {
-			t.Errorf("the members are %+v", current.Members())
-		}
+		current.view.MarkUp(p, view.Meta{Version: "0.5.0", Boot: 1}, time.Now())
 
 		cfg.Join = ""
-		old := launchRelease(t, cfg, "0.3.0")
+		launchOlder(t, cfg)
 		meshtest.Await(t, "the refusal", func() bool { return isOlder(current, p) })
 		if !current.Gone(p) || current.checkAlive(p) == nil {
 			t.Errorf("after the refusal, the members are %+v", current.Members())
 		}
-
-		// A program may give a supported node any version.
-		old.Kill()
-		cfg.Version = "0.3.0"
-		awaitAlive(t, 2, current, start(t, cfg))
-	})
-}
-
-// TestStoppingNodeIsNotOlder has a node of 0.4.0 that has removed its handlers, but still accepts connections.
-func TestStoppingNodeIsNotOlder(t *testing.T) {
-	simulate(t, func(t *testing.T) {
-		stopping := launchRelease(t, testConfig(t), "0.4.0")
-		<-stopping.Ready()
-		stopping.host.RemoveStreamHandler(protocol.RegionProtocol)
-		stopping.host.RemoveStreamHandler(mark.Protocol)
-
-		current := launch(t, joining(t, stopping))
-		meshtest.Await(t, "a failed dial", func() bool { return current.dialer.LastFailure(stopping.ID()) != nil })
-		if err := current.dialer.LastFailure(stopping.ID()).Err; errors.Is(err, auth.ErrOlder) || isOlder(current, stopping.ID()) {
-			t.Fatalf("the dial ends with %v", err)
-		}
-		stopping.host.SetStreamHandler(mark.Protocol, stopping.markSync.Serve)
-		awaitAlive(t, 2, current, stopping)
-	})
-}
-
-func TestSupportedReleaseIsAdmittedThroughRelay(t *testing.T) {
-	simulate(t, func(t *testing.T) {
-		var open atomic.Bool
-		middle := start(t, outsideConfig(testConfig(t)))
-		current := start(t, behindFirewall(outsideConfig(joining(t, middle)), &open))
-		released := launchRelease(t, behindFirewall(outsideConfig(joining(t, middle)), &open), "0.4.0")
-		meshtest.Await(t, "a relayed connection", func() bool { return slices.Contains(current.Reachability().Relayed, released.ID()) })
-		awaitAlive(t, 3, middle, current, released)
 	})
 }

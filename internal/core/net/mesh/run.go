@@ -66,8 +66,7 @@ func (m *Mesh) Run(ctx context.Context) error {
 func (m *Mesh) serve(ctx context.Context) error {
 	life, end := context.WithCancel(context.WithoutCancel(ctx))
 	defer end()
-	// A peer that connected before this would take the node for one of an earlier release.
-	// For the same reason, marks must be served for longer than regions; see auth.Gate.Probing.
+	// A peer of 0.6.0 that connected before this would take the node for one without marks.
 	defer link.Handle(m.host, mark.Protocol, m.markSync.Serve)()
 	defer link.Handle(m.host, protocol.PeopleProtocol, m.peopleSync.Serve)()
 	if err := listen(m.host.Network().(listener), m.cfg, m.dir); err != nil {

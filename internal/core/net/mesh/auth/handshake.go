@@ -2,13 +2,11 @@ package auth
 
 import (
 	"context"
-	"crypto/tls"
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
 	"net"
-	"syscall"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/crypto"
@@ -84,43 +82,35 @@ type reply struct {
 	Removal *protocol.Signed
 }
 
-// replyV1 is a reply without a removal, which earlier releases can decode too.
-type replyV1 struct {
-	_       struct{} `cbor:",toarray"`
-	Verdict verdict
-	Hello   *Hello
-}
-
-// UnmarshalCBOR implements cbor.Unmarshaler.
+// UnmarshalCBOR implements cbor.Unmarshaler. 0.6.0 leaves out a nil Removal.
 func (r *reply) UnmarshalCBOR(b []byte) error {
 	type plain reply
 	return protocol.DecodeGrown(b, 2, 3, (*plain)(r))
 }
 
 // refusal returns the reply for a peer that is refused with err.
-func refusal(err error) any {
+func refusal(err error) reply {
 	if out, ok := errors.AsType[*RemovedError](err); ok {
 		return reply{Verdict: verdictOf(err), Removal: &out.proof}
 	}
-	return replyV1{Verdict: verdictOf(err)}
+	return reply{Verdict: verdictOf(err)}
 }
 
 // Gate runs the admission handshake on every new connection. Each side applies the same check to the
 // other, so it does not matter which of them dials. The exported fields must be set before the first
 // connection and must not change afterward.
 type Gate struct {
-	ID           peer.ID
-	Self         Hello
-	Roster       *Roster
-	Admit        func(p peer.ID, h *Hello) error     // returns why a peer is refused, or nil
-	VerifyLegacy func(p peer.ID, chain []byte) error // checks the chain of a peer of an earlier release
-	Refused      func(p peer.ID, err error)          // called for every inbound peer that is refused
-	IsRemoved    func(p peer.ID) bool                // reports peers that must not be dialed; may be nil
-	Removed      func([]protocol.Signed)             // receives the proof when this node is refused as removed
+	ID        peer.ID
+	Self      Hello
+	Roster    *Roster
+	Admit     func(p peer.ID, h *Hello) error // returns why a peer is refused, or nil
+	Refused   func(p peer.ID, err error)      // called for every inbound peer that is refused
+	IsRemoved func(p peer.ID) bool            // reports peers that must not be dialed; may be nil
+	Removed   func([]protocol.Signed)         // receives the proof when this node is refused as removed
 	// RefusedBy receives a *RefusedError when a member dials this node and then refuses it. It may
 	// be nil.
 	RefusedBy func(err error)
-	// Older is called whenever a member that has proved to run an earlier release is refused. first is false
+	// Older is called whenever a member of an earlier release is refused. first is false
 	// if that was known. It may be nil.
 	Older func(p peer.ID, first bool)
 	// Connected reports whether p is connected. Unless relayed is set, only direct connections
@@ -181,43 +171,20 @@ func (a *admission) SecureOutbound(ctx context.Context, insecure net.Conn, p pee
 	return a.exchange(ctx, insecure, secure, a.gate.outbound)
 }
 
-// peerConn is a secured connection during the admission handshake.
-type peerConn struct {
-	net.Conn
-	// process tells the peer's processes apart. It is the signature of the TLS certificate, which each
-	// process makes for itself.
-	process string
-	version uint // from the peer's hello, once that is read
-}
-
-// processOf returns the process at the other end of a connection of tcphost.TLS.
-func processOf(conn sec.SecureConn) string {
-	state := conn.(interface{ ConnectionState() tls.ConnectionState }).ConnectionState()
-	return string(state.PeerCertificates[0].Signature)
-}
-
 // exchange secures a connection, and runs one side of the admission handshake under handshakeTimeout.
 func (a *admission) exchange(
-	ctx context.Context, insecure net.Conn, secure func(net.Conn) (sec.SecureConn, error), side func(*peerConn, peer.ID) error,
+	ctx context.Context, insecure net.Conn, secure func(net.Conn) (sec.SecureConn, error), side func(net.Conn, peer.ID) error,
 ) (sec.SecureConn, error) {
-	var remote peerConn
-	conn, err := tcphost.Coalesce(insecure, func(c net.Conn) (sec.SecureConn, error) {
-		secured, err := secure(c)
-		if err == nil {
-			remote.process = processOf(secured)
-		}
-		return secured, err
-	})
+	conn, err := tcphost.Coalesce(insecure, secure)
 	if err != nil {
 		return nil, err
 	}
-	remote.Conn = conn
 
 	stop := context.AfterFunc(ctx, func() { _ = conn.Close() })
 	defer stop()
 	err = conn.SetDeadline(time.Now().Add(handshakeTimeout))
 	if err == nil {
-		err = side(&remote, conn.RemotePeer())
+		err = side(conn, conn.RemotePeer())
 	}
 	if err == nil {
 		err = conn.SetDeadline(time.Time{})
@@ -227,18 +194,14 @@ func (a *admission) exchange(
 		return nil, err
 	}
 
-	admitted := conn // conn must not change: the cancellation may be reading it
 	if a.gate.Wrap != nil {
-		admitted = a.gate.Wrap(conn)
+		return a.gate.Wrap(conn), nil
 	}
-	if remote.version == probedVersion {
-		return &unprovenConn{SecureConn: admitted, process: remote.process}, nil
-	}
-	return admitted, nil
+	return conn, nil
 }
 
 // outbound runs the dialer's side of the handshake.
-func (g *Gate) outbound(conn *peerConn, p peer.ID) error {
+func (g *Gate) outbound(conn net.Conn, p peer.ID) error {
 	relayed := throughRelay(conn)
 	defer g.races.beginOutbound(p)()
 	if g.Connected(p, relayed) {
@@ -247,19 +210,12 @@ func (g *Gate) outbound(conn *peerConn, p peer.ID) error {
 	if !relayed && g.races.isUpgrading(p) {
 		return g.awaitOtherDial(p, upgradeTimeout)
 	}
-	if err := writeHandshake(conn, g.legacy.helloFor(p, g.Self)); err != nil {
+	if err := writeHandshake(conn, g.Self); err != nil {
 		return err
 	}
 	r, err := g.readReply(conn)
 	if err != nil {
-		if errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) {
-			g.legacy.noteHangup(p)
-		}
 		return err
-	}
-	g.legacy.noteReply(p)
-	if r.Verdict.Code == codeOlder { // we sent a legacy hello only because the peer had hung up before
-		return fmt.Errorf("%s needs the current hello; retrying", p)
 	}
 	if r.Verdict.Code == codeLostRace {
 		return g.awaitOtherDial(p, raceWait)
@@ -291,7 +247,6 @@ func (g *Gate) outbound(conn *peerConn, p peer.ID) error {
 	werr := writeHandshake(conn, verdictOf(err))
 	switch {
 	case errors.Is(err, ErrOlder):
-		g.noteOlder(p, conn.process)
 		return refusedAsOlder(p)
 	case err != nil:
 		return &RejectedError{err}
@@ -301,23 +256,20 @@ func (g *Gate) outbound(conn *peerConn, p peer.ID) error {
 }
 
 // inbound runs the listener's side of the handshake.
-func (g *Gate) inbound(conn *peerConn, p peer.ID) error {
+func (g *Gate) inbound(conn net.Conn, p peer.ID) error {
 	var h Hello
 	if err := readHandshake(conn, &h); err != nil {
 		return err
 	}
-	err := g.checkAsking(conn, p, &h, replyV1{Verdict: verdict{Code: codeAncestors}})
+	err := g.checkAsking(conn, p, &h, reply{Verdict: verdict{Code: codeAncestors}})
 	if errors.Is(err, errAncestorsLacking) {
 		return err
-	}
-	if errors.Is(err, errUnsupported) {
-		g.noteOlder(p, conn.process)
 	}
 	if err != nil {
 		g.Refused(p, err)
 		err = errors.Join(err, writeHandshake(conn, refusal(err)))
 		if out, isRemoved := errors.AsType[*RemovedError](err); isRemoved && out.signer.above != nil {
-			_ = writeAncestors(conn, out.signer.ancestors()) // an earlier release hangs up
+			_ = writeAncestors(conn, out.signer.ancestors()) // the connection ends anyway
 		}
 		if throughRelay(conn) {
 			linger(conn)
@@ -327,11 +279,11 @@ func (g *Gate) inbound(conn *peerConn, p peer.ID) error {
 	if !throughRelay(conn) {
 		end, ok := g.races.beginInbound(p, g.ID < p, func() bool { return g.Connected(p, false) })
 		if !ok {
-			return errors.Join(ErrConnected, writeHandshake(conn, replyV1{Verdict: verdict{Code: codeLostRace}}))
+			return errors.Join(ErrConnected, writeHandshake(conn, reply{Verdict: verdict{Code: codeLostRace}}))
 		}
 		defer end()
 	}
-	if err := writeHandshake(conn, replyV1{Hello: &g.Self}); err != nil {
+	if err := writeHandshake(conn, reply{Hello: &g.Self}); err != nil {
 		return err
 	}
 	v, err := g.readVerdict(conn)
@@ -362,17 +314,16 @@ func linger(conn net.Conn) {
 	}
 }
 
-// check returns why p is refused, or nil. It notes the version of h in conn.
-func (g *Gate) check(conn *peerConn, p peer.ID, h *Hello) error {
+// check returns why p is refused, or nil.
+func (g *Gate) check(p peer.ID, h *Hello) error {
 	if h == nil {
 		return fmt.Errorf("%w: no certificate was presented", protocol.ErrNotMember)
 	}
 	if h.Mesh != g.Self.Mesh {
 		return fmt.Errorf("%w: this one is %s", protocol.ErrWrongMesh, g.Self.Mesh)
 	}
-	conn.version = h.Version
-	if h.Version < probedVersion {
-		return g.refuseLegacy(p, h.Chain)
+	if h.Version == 0 {
+		return errNoVersion
 	}
 	if err := protocol.CheckRegion(h.Region); err != nil {
 		return fmt.Errorf("%w: %w", protocol.ErrNotMember, err)
@@ -380,16 +331,11 @@ func (g *Gate) check(conn *peerConn, p peer.ID, h *Hello) error {
 	if err := g.Admit(p, h); err != nil {
 		return err
 	}
-
-	if h.Version > probedVersion {
-		g.legacy.forget(p)
-	} else if g.hasFailedProbe(p, conn.process) {
-		return errUnsupported
-	}
-	return nil
+	return g.checkRelease(p, h)
 }
 
-// codeOlder is the verdict on a peer of an earlier release.
+// codeOlder is the verdict on a hello without a version. The releases that are refused for their version would take
+// it for a request to dial again, and would not show the text. They are refused as strangers instead.
 const codeOlder = "older"
 
 // reasons maps the refusal codes on the wire to errors.
@@ -398,7 +344,7 @@ func reasons() map[string]error {
 		"spent":    ErrSpent,
 		"full":     ErrFull,
 		"removed":  protocol.ErrRemoved,
-		codeOlder:  ErrOlder,
+		codeOlder:  errNoVersion,
 		"expired":  protocol.ErrExpired,
 		"mesh":     protocol.ErrWrongMesh,
 		"stranger": protocol.ErrNotMember,
@@ -410,8 +356,7 @@ func verdictOf(err error) verdict {
 		return verdict{}
 	}
 	for code, reason := range reasons() {
-		// An unsupported release takes codeOlder for a request to dial again, and would not show the text.
-		if errors.Is(err, reason) && !errors.Is(err, errUnsupported) {
+		if errors.Is(err, reason) {
 			return verdict{Code: code, Text: protocol.Cut(err.Error(), maxReason)}
 		}
 	}

@@ -19,8 +19,8 @@ const codeAncestors = "ancestors"
 var errAncestorsLacking = errors.New("neither side has the beginning of a certificate chain yet")
 
 // checkAsking is like check. If the peer's ancestors are needed, it sends request and reads them.
-func (g *Gate) checkAsking(conn *peerConn, p peer.ID, h *Hello, request any) error {
-	err := g.check(conn, p, h)
+func (g *Gate) checkAsking(conn net.Conn, p peer.ID, h *Hello, request any) error {
+	err := g.check(p, h)
 	if !errors.Is(err, protocol.ErrNoAncestor) {
 		return err
 	}
@@ -30,7 +30,7 @@ func (g *Gate) checkAsking(conn *peerConn, p peer.ID, h *Hello, request any) err
 	if h.offered, err = g.readAncestors(conn); err != nil {
 		return err
 	}
-	return g.check(conn, p, h) // the roster keeps the ancestors only if it admits the peer
+	return g.check(p, h) // the roster keeps the ancestors only if it admits the peer
 }
 
 // readAncestors reads and verifies ancestors, and returns the newest. A stranger fails at the first one.

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"io"
 	"net"
+	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -33,98 +35,72 @@ func (s scriptedConn) Write(b []byte) (int, error) { return len(b), nil }
 
 func (s scriptedConn) RemoteAddr() net.Addr { return &net.TCPAddr{} }
 
-// answerAsEarlier acts as a listener of an earlier release whose hello is self. It hangs up on a
-// longer hello.
-func answerAsEarlier[Hello any](conn net.Conn, self Hello) {
-	defer conn.Close()
-	var h Hello
-	if readHandshake(conn, &h) != nil {
-		return
-	}
-	type reply struct {
-		_       struct{} `cbor:",toarray"`
-		Verdict verdict
-		Hello   *Hello
-	}
-	_ = writeHandshake(conn, reply{Hello: &self})
-	_ = readHandshake(conn, &verdict{})
-}
-
-// TestHandshakeDetectsLegacyPeers runs the handshake against earlier releases and the current one.
-func TestHandshakeDetectsLegacyPeers(t *testing.T) {
-	_, mesh := meshtest.NewKey(t)
-	newGate := func() *Gate {
-		return &Gate{
-			Self: Hello{Mesh: mesh, Chain: []byte("chain"), Region: protocol.DefaultRegion, Version: ProtocolVersion}, Refused: func(peer.ID, error) {},
-			Admit:        func(peer.ID, *Hello) error { return nil },
-			VerifyLegacy: func(peer.ID, []byte) error { return nil },
-			Connected:    func(peer.ID, bool) bool { return false },
-		}
-	}
-	greet := func(g *Gate, answer func(net.Conn)) error {
-		here, there := net.Pipe()
-		defer here.Close()
-		done := make(chan struct{})
-		go func() { defer close(done); answer(there) }()
-		err := g.outbound(&peerConn{Conn: here}, "other")
-		_ = here.Close()
-		<-done
-		return err
-	}
-	for _, earlier := range []func(net.Conn){
-		func(conn net.Conn) {
-			answerAsEarlier(conn, helloV2{Mesh: mesh, Chain: []byte("chain"), Region: protocol.DefaultRegion})
-		},
-		func(conn net.Conn) { answerAsEarlier(conn, helloV1{Mesh: mesh, Chain: []byte("chain")}) },
-	} {
-		g, err := newGate(), error(nil)
-		for greetings := 1; !errors.Is(err, ErrOlder); greetings++ {
-			if err = greet(g, earlier); err == nil || greetings > 3 {
-				t.Fatalf("greeting %d ends with %v", greetings, err)
-			}
-		}
-	}
-
-	// A current node that hung up while shutting down is not mistaken for an earlier release.
-	today := func(conn net.Conn) {
-		defer conn.Close()
-		other := newGate()
-		if err := other.inbound(&peerConn{Conn: conn}, "self"); err != nil && !errors.Is(err, ErrOlder) {
-			t.Errorf("it does not let this node in: %v", err)
-		}
-	}
-	g := newGate()
-	g.legacy.noteHangup("other")
-	if err := greet(g, today); err == nil || errors.Is(err, ErrOlder) {
-		t.Errorf("the greeting of an earlier release ends with %v", err)
-	}
-	if err := greet(g, today); err != nil {
-		t.Errorf("the next one ends with %v", err)
+// openGate returns the gate of a node with the given version, which takes every peer for a member.
+func openGate(mesh, id peer.ID, version uint) *Gate {
+	return &Gate{
+		ID:        id,
+		Self:      Hello{Mesh: mesh, Chain: []byte("chain"), Region: protocol.DefaultRegion, Version: version},
+		Refused:   func(peer.ID, error) {},
+		Admit:     func(peer.ID, *Hello) error { return nil },
+		Connected: func(peer.ID, bool) bool { return false },
 	}
 }
 
-// TestLegacyMembersAreListed checks that a member with a legacy hello is listed, and a stranger is not.
-func TestLegacyMembersAreListed(t *testing.T) {
-	meshKey, mesh := meshtest.NewKey(t)
-	member, stranger := meshtest.NewID(t), meshtest.NewID(t)
-	chain, err := protocol.Found(meshKey, member, time.Now())
-	if err != nil {
-		t.Fatal(err)
+// answerTo returns a listener's verdict on a hello.
+func answerTo(t *testing.T, listener *Gate, from peer.ID, hello any) verdict {
+	t.Helper()
+	out, in := net.Pipe()
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	defer out.Close()
+	wg.Go(func() { _ = listener.inbound(in, from) })
+
+	var r reply
+	check(t, writeHandshake(out, hello))
+	check(t, readHandshake(out, &r))
+	return r.Verdict
+}
+
+func TestOlderMemberIsRefusedWithTheCure(t *testing.T) {
+	mesh := meshtest.NewID(t)
+	current, older := openGate(mesh, "current", ProtocolVersion), openGate(mesh, "older", ProtocolVersion-1)
+
+	v := answerTo(t, current, older.ID, older.Self)
+	if v.Code == "" || v.Code == codeOlder || !strings.Contains(v.Text, "before 0.6.0; replace its binary") {
+		t.Errorf("the verdict is %+v", v)
 	}
-	r := NewRoster(mesh, nil)
-	g := &Gate{Self: Hello{Mesh: mesh}, VerifyLegacy: func(p peer.ID, chain []byte) error {
-		_, err := r.Admit(p, chain, time.Now())
-		return err
-	}}
-	old := &Hello{Mesh: mesh, Chain: chain.Encode()}
-	if err := g.check(&peerConn{}, member, old); !errors.Is(err, ErrOlder) {
-		t.Errorf("a member with a legacy hello: got %v, want ErrOlder", err)
+	if !current.IsOlder(older.ID) || len(current.LegacyPeers()) != 1 {
+		t.Errorf("the older members are %v", current.LegacyPeers())
 	}
-	if err := g.check(&peerConn{}, stranger, old); err == nil || errors.Is(err, ErrOlder) {
-		t.Errorf("a stranger with a legacy hello: got %v", err)
+	if err := shake(current, older); !errors.Is(err, ErrOlder) || !strings.Contains(err.Error(), "update it there") {
+		t.Errorf("a dial to the older member ends with %v", err)
 	}
-	if listed := g.LegacyPeers(); len(listed) != 1 || time.Since(listed[member]) > meshtest.Timeout {
-		t.Errorf("legacy peers are %v, want only the member", listed)
+
+	check(t, shake(openGate(mesh, older.ID, ProtocolVersion), current))
+	if current.IsOlder(older.ID) {
+		t.Error("the member is still listed after its update")
+	}
+}
+
+func TestOlderStrangerIsNotListed(t *testing.T) {
+	mesh := meshtest.NewID(t)
+	current, older := openGate(mesh, "current", ProtocolVersion), openGate(mesh, "older", ProtocolVersion-1)
+	current.Admit = func(peer.ID, *Hello) error { return protocol.ErrNotMember }
+	v := answerTo(t, current, older.ID, older.Self)
+	if v.Text != protocol.ErrNotMember.Error() || len(current.LegacyPeers()) != 0 {
+		t.Errorf("the verdict is %+v, and the older members are %v", v, current.LegacyPeers())
+	}
+}
+
+// TestHelloWithoutVersionProvesNothing stands in for a node of 0.6.0 on which a stopping peer has hung up.
+func TestHelloWithoutVersionProvesNothing(t *testing.T) {
+	mesh := meshtest.NewID(t)
+	current := openGate(mesh, "current", ProtocolVersion)
+	for _, hello := range [][]any{{mesh, []byte("chain")}, {mesh, []byte("chain"), protocol.DefaultRegion}} {
+		v := answerTo(t, current, "other", hello)
+		if v.Code != codeOlder || !strings.Contains(v.Text, "replace its binary") || current.IsOlder("other") {
+			t.Errorf("the verdict on %d fields is %+v, and the older members are %v", len(hello), v, current.LegacyPeers())
+		}
 	}
 }
 
@@ -143,13 +119,12 @@ func FuzzHandshake(f *testing.F) {
 		g := &Gate{
 			Roster: NewRoster(self, nil), Self: Hello{Mesh: self}, Admit: func(peer.ID, *Hello) error { return protocol.ErrNotMember },
 			Connected: func(peer.ID, bool) bool { return false }, Refused: func(peer.ID, error) {},
-			VerifyLegacy: func(peer.ID, []byte) error { return protocol.ErrNotMember },
-			Removed:      func([]protocol.Signed) {},
+			Removed: func([]protocol.Signed) {},
 		}
-		if g.inbound(&peerConn{Conn: scriptedConn{Reader: bytes.NewReader(b)}}, self) == nil {
+		if g.inbound(scriptedConn{Reader: bytes.NewReader(b)}, self) == nil {
 			t.Fatal("an inbound stranger was admitted")
 		}
-		if g.outbound(&peerConn{Conn: scriptedConn{Reader: bytes.NewReader(b)}}, self) == nil {
+		if g.outbound(scriptedConn{Reader: bytes.NewReader(b)}, self) == nil {
 			t.Fatal("a dialed stranger was admitted")
 		}
 	})

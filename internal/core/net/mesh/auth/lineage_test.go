@@ -136,9 +136,9 @@ func shake(dialer, listener *Gate) error {
 	go func() {
 		defer close(done)
 		defer in.Close()
-		_ = listener.inbound(&peerConn{Conn: in}, dialer.ID)
+		_ = listener.inbound(in, dialer.ID)
 	}()
-	err := dialer.outbound(&peerConn{Conn: out}, listener.ID)
+	err := dialer.outbound(out, listener.ID)
 	out.Close()
 	<-done
 	return err

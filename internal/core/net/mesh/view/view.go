@@ -60,9 +60,6 @@ type View struct {
 	self     peer.ID
 	isMember func(peer.ID) bool            // reports whether a peer has a valid certificate chain
 	Watch    func(p peer.ID, state string) // called on every state change with the lock held; may be nil
-	// Unproven reports whether gossip alone must not make a member count as up. Such a member is neither live
-	// nor listed until this has returned false for its run. It is called with the lock held, and may be nil.
-	Unproven func(p peer.ID, m Meta) bool
 
 	mu      sync.Mutex
 	known   map[peer.ID]*memberState
@@ -79,7 +76,6 @@ type memberState struct {
 	// contested means that the failure detector declared the member dead but this node still
 	// receives from it. It counts as up.
 	contested bool
-	unproven  bool // see View.Unproven
 	since     time.Time
 	returned  time.Time // when the same run came back after being declared dead
 	heard     time.Time
@@ -125,7 +121,6 @@ func (v *View) MarkUp(p peer.ID, m Meta, now time.Time) {
 	}
 	if s.meta.Boot != m.Boot {
 		s.hints = memberHints{}
-		s.unproven = v.Unproven != nil
 	}
 	changed := s.meta.Draining != m.Draining && p != v.self || s.meta.Paused() != m.Paused()
 	if s.addrs == nil || !slices.EqualFunc(s.meta.Addrs, m.Addrs, bytes.Equal) {
@@ -205,10 +200,7 @@ func (v *View) update() {
 			v.Watch(p, state)
 		}
 		s.history.observe(state, now)
-		if s.unproven {
-			s.unproven = v.Unproven(p, s.meta)
-		}
-		if state == StateAlive && p != v.self && v.counts(p, s) {
+		if state == StateAlive && p != v.self && v.isMember(p) {
 			alive = append(alive, p)
 		}
 	}
@@ -218,12 +210,6 @@ func (v *View) update() {
 	}
 	v.alive = alive
 	v.changed.Notify()
-}
-
-// counts reports whether another node is verified as a member. The caller holds v.mu.
-func (v *View) counts(p peer.ID, s *memberState) bool {
-	withheld := s.unproven && s.up
-	return !withheld && v.isMember(p)
 }
 
 // Draining reports whether p has announced that it is draining.
@@ -332,7 +318,7 @@ func (v *View) Members() []Member {
 	defer v.mu.Unlock()
 	var out []Member
 	for p, s := range v.known {
-		if p != v.self && !v.counts(p, s) {
+		if p != v.self && !v.isMember(p) {
 			continue
 		}
 		m := Member{
