@@ -21,8 +21,6 @@ type Exposure struct {
 
 	// Ranked reports that the region has begun to keep its data on stationary nodes first.
 	Ranked bool `json:"ranked"`
-	// Outdated names the storing members that are not known to support that. They hold back its start.
-	Outdated []string `json:"outdated,omitempty"`
 	// Full names the live stationary nodes that have no room for copies.
 	Full []string `json:"full,omitempty"`
 }
@@ -72,8 +70,6 @@ func (e Exposure) Hint() string {
 		return ""
 	case e.Stationary == 0:
 		return "it is copied when a stationary node is reachable again"
-	case len(e.Outdated) > 0 && !e.Ranked:
-		return "update or remove " + strings.Join(e.Outdated, ", ")
 	case len(e.Full) > 0:
 		return "free some space on " + strings.Join(e.Full, ", ")
 	}

@@ -97,8 +97,6 @@ type JobStatus struct {
 	Schedule protocol.ScheduleState `json:"schedule,omitzero"`
 	// Lapses is when a service expires, or the last run of a schedule starts.
 	Lapses *time.Time `json:"lapses,omitempty"`
-	// Outdated lists the storing members whose release can neither coordinate nor run the job.
-	Outdated []peer.ID `json:"outdated,omitempty"`
 
 	// Port is the one that the job's scripts are to listen on, and Sessions lists the members that are in
 	// them, oldest first. Only the status of a single job that has not ended has them.

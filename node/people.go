@@ -23,29 +23,22 @@ type UsageReport = api.UsageReport
 func (n *Node) People() *People { return &People{n} }
 
 // Join asks that this node belong to a person. Another node must then call Accept, unless this node is an admin
-// and the person has no machine. Join fails with ErrInput, ErrOldMembers and ErrUnreachable.
+// and the person has no machine. Join fails with ErrInput and ErrUnreachable.
 func (p *People) Join(ctx context.Context, person string) (Ownership, error) {
-	if err := p.check(ctx); err != nil {
+	if err := p.n.core.Group.Err(); err != nil {
 		return Ownership{}, err
 	}
 	return p.n.core.Mesh.AskOwner(ctx, person)
 }
 
 // Accept agrees that a node belongs to the person that it has asked for. This node must be one of that person's, or
-// an admin if the person has no machine. An offline node gets its owner when it returns. Accept fails with ErrInput,
-// ErrNoAccess and ErrOldMembers.
+// an admin if the person has no machine. An offline node gets its owner when it returns. Accept fails with ErrInput
+// and ErrNoAccess.
 func (p *People) Accept(ctx context.Context, id peer.ID) (Ownership, error) {
-	if err := p.check(ctx); err != nil {
+	if err := p.n.core.Group.Err(); err != nil {
 		return Ownership{}, err
 	}
 	return p.n.core.Mesh.Accept(ctx, id)
-}
-
-func (p *People) check(ctx context.Context) error {
-	if err := p.n.core.Group.Err(); err != nil {
-		return err
-	}
-	return p.n.core.Cluster.CheckPeople(ctx)
 }
 
 // Usage asks all nodes what they have run since the start of the hour of since. It fails with ErrInput.

@@ -111,7 +111,7 @@ func (m *Manifest) InputsUntil(now time.Time) time.Time {
 // Preemptible reports whether the job's scripts give way to other work. A retry that an earlier release has
 // submitted lacks Policy.Preemptible, but keeps the label.
 func (m *Manifest) Preemptible() bool {
-	marked := m.Policy.Preemptible || slices.Contains(m.Require.Labels, LabelPreemption)
+	marked := m.Policy.Preemptible || slices.Contains(m.Require.Labels, labelPreemption)
 	return marked && m.canGiveWay()
 }
 

@@ -99,7 +99,7 @@ type JobFilter struct {
 	// Dissent is sorted, and inverts the filter: it selects those of these jobs that fail the other conditions.
 	// With it, a caller learns that a node which listed a job as open has missed its end.
 	Dissent []CID `cbor:"8,keyasint,omitempty"`
-	// Submitters is like Submitter for the machines of a person. Nodes without FeaturePeople ignore it.
+	// Submitters is like Submitter for the machines of a person.
 	Submitters []peer.ID `cbor:"9,keyasint,omitempty"`
 	// SkipBacklog lets a node leave out the small jobs without secrets that wait on its disk, such as durable calls
 	// behind others. Matches ignores it.

@@ -93,8 +93,6 @@ type JobState struct {
 	Schedule ScheduleState `cbor:"80,keyasint,omitzero"`
 	// Lapses is when a service expires, or the last run of a schedule starts.
 	Lapses time.Time `cbor:"81,keyasint,omitzero"`
-	// Outdated lists storing nodes whose release cannot read the job.
-	Outdated []peer.ID `cbor:"82,keyasint,omitempty"`
 
 	// Epoch is the job's epoch, and Reopened says why that began. Voidable means that the job has ended in a way
 	// that a later epoch voids; see Fact.Voidable.

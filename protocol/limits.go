@@ -170,16 +170,7 @@ const (
 const (
 	// JobProtocol carries the one-way job messages. See Message.
 	JobProtocol = "/meshnode/job/3"
-	// EarlyProtocol is never opened. A node lists it to say that it understands Manifest.Early.
-	EarlyProtocol = "/meshnode/early/1"
-	// CoordinatedProtocol is never opened either. A node lists it to say that it reads ManifestCoordinated.
-	CoordinatedProtocol = "/meshnode/manifest/7"
-	// SegmentProtocol is never opened either. A node lists it to say that it honors a SegmentLease.
-	SegmentProtocol = "/meshnode/segment/1"
-	// SpaceProtocol is never opened either. A node lists it to say that it honors a SpaceClass, and that a
-	// collection never removes the result of a task that is about to be reported.
-	SpaceProtocol = "/meshnode/space/1"
-	// LastingLoadProtocol has no streams. A node lists it to say that it keeps an idle member's load report.
+	// LastingLoadProtocol has no streams. A node lists it once it keeps an idle member's load report.
 	LastingLoadProtocol = "/meshnode/load/1"
 	// MarkProtocol distributes the members' marks.
 	MarkProtocol = "/meshnode/mark/1"
@@ -193,7 +184,7 @@ const (
 	JobProtocol2 = "/meshnode/job/2"
 	// CallProtocol carries one RPC on each stream.
 	CallProtocol = "/meshnode/call/1"
-	// CallProtocol2 carries many RPCs on one stream. The releases ae114bf3 and f4779dd9 lack it.
+	// CallProtocol2 carries many RPCs on one stream.
 	CallProtocol2 = "/meshnode/call/2"
 	// BlockProtocol transfers blocks.
 	BlockProtocol = "/meshnode/block/1"
@@ -209,9 +200,6 @@ const (
 	RollProtocol = "/meshnode/roll/1"
 	// RemovalProtocol distributes removals from the mesh.
 	RemovalProtocol = "/meshnode/removal/1"
-	// PoolProtocol is never opened. A node lists it because the releases ae114bf3 and f4779dd9 send no pool
-	// calls to a node that does not.
-	PoolProtocol = "/meshnode/pool/1"
 	// PipeProtocol carried the bytes of PipeProtocol2 in a stream that ended with its connection.
 	//
 	// Deprecated: No node opens or accepts it. Use PipeProtocol2.

@@ -29,14 +29,13 @@ const ManifestSHA = 4
 const ManifestExtended = 6
 
 // ManifestCoordinated is ManifestExtended with fields that change what coordinators do: ranks, replicas,
-// start times and further kinds of dependencies. Such a job needs coordinators that list CoordinatedProtocol.
+// start times and further kinds of dependencies.
 const ManifestCoordinated = 7
 
-// ManifestDelayed is ManifestCoordinated with a start time for tasks that are not scripts. Such a job needs
-// coordinators with FeatureCalls.
+// ManifestDelayed is ManifestCoordinated with a start time for tasks that are not scripts.
 const ManifestDelayed = 8
 
-// ManifestBackoff is ManifestDelayed with Policy.Backoff. Such a job needs coordinators with FeatureBackoff.
+// ManifestBackoff is ManifestDelayed with Policy.Backoff.
 const ManifestBackoff = 9
 
 // ErrManifest is returned for a manifest that is malformed, unsigned or exceeds a limit.
@@ -89,7 +88,7 @@ type Manifest struct {
 	After      []CID       `cbor:"after,omitempty"`
 	Conditions []Condition `cbor:"conditions,omitempty"`
 	Retry      *Retry      `cbor:"retry,omitempty"`
-	// Overrides needs no version, because only workers use it; see LevelOverrides.
+	// Overrides needs no version, because only workers use it.
 	Overrides Overrides `cbor:"overrides,omitempty"`
 	// Fetched needs no version either. A worker that ignores it takes those files for the submitter's own.
 	Fetched Fetched `cbor:"fetched,omitempty"`
@@ -201,14 +200,6 @@ func (m *Manifest) Delayed() bool { return !m.Schedule.IsZero() && !m.Policy.Scr
 
 // BacksOff reports whether m requires ManifestBackoff.
 func (m *Manifest) BacksOff() bool { return m.Policy.Backoff != Backoff{} }
-
-// ReadersNeed returns the feature that a node needs in order to read m, if some members may lack it.
-func (m *Manifest) ReadersNeed() (f Feature, isNeeded bool) {
-	if m.BacksOff() {
-		return FeatureBackoff, true
-	}
-	return FeatureCalls, m.Delayed()
-}
 
 // extended reports whether m sets a field that requires ManifestExtended.
 func (m *Manifest) extended() bool {

@@ -13,7 +13,7 @@ func (s *JobState) bounded() bool {
 	if s.Removal != nil && len(s.Removal.Body)+len(s.Removal.Sig) > 4*MaxText {
 		return false
 	}
-	if !s.Schedule.bounded() || !timeBounded(s.Lapses) || !peersBounded(s.Outdated, MaxSources) {
+	if !s.Schedule.bounded() || !timeBounded(s.Lapses) {
 		return false
 	}
 	if !noneNegative(s.Epoch, s.Rivals, s.Preempted) || len(s.Reopened) > MaxText || !liveRunsBounded(s.Silent) {

@@ -5,8 +5,7 @@ import "slices"
 // MaxEndedJobs limits the jobs that one request compares.
 const MaxEndedJobs = 1024
 
-// JobVersion identifies what a node knows about the end of a job. The digest of an open job is zero, and is sent only
-// to nodes with FeatureBacklog.
+// JobVersion identifies what a node knows about the end of a job. The digest of an open job is zero.
 type JobVersion struct {
 	_      struct{} `cbor:",toarray"`
 	Job    CID

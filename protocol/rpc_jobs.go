@@ -205,8 +205,7 @@ func (c Commit) Bounded() bool {
 	return len(c.Manifest) <= MaxManifest && len(c.Facts) <= MaxFacts
 }
 
-// CommitSmall is like Commit, and also carries all blocks of the job. The receiver flushes them before it responds. It is
-// an RPC of its own, because a node without FeatureSmallJobs would ignore a new field and confirm blocks that it lacks.
+// CommitSmall is like Commit, and also carries all blocks of the job. The receiver flushes them before it responds.
 type CommitSmall struct {
 	Job   CID      `cbor:"1,keyasint"`
 	Sent  Sent     `cbor:"2,keyasint"` // the manifest and its bundle

@@ -12,9 +12,6 @@ import (
 // MaxKeptRuns limits Schedule.Keep.
 const MaxKeptRuns = 1000
 
-// LabelSchedules is like LabelResident for the nodes that know start times and conditions.
-const LabelSchedules = "meshnode/schedules"
-
 // Schedule gives a job's tasks their earliest start times. If it repeats, task i of the first stage is
 // its run i, and all runs read the first split. Nodes know only instants, and never a time zone.
 type Schedule struct {

@@ -23,9 +23,6 @@ const (
 	MaxSealedEnv = 256 << 10
 )
 
-// LabelSealedEnv is like LabelResident for the nodes that know Secrets.Env.
-const LabelSealedEnv = "meshnode/sealed-env"
-
 // NoSecret is the only name of a job that has sealed variables and no secrets, because earlier
 // releases refuse a manifest without a name.
 const NoSecret = "_MESHNODE_NO_SECRET"

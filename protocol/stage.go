@@ -40,7 +40,7 @@ type Stage struct {
 	Beside []int     `cbor:"beside,omitempty"` // stages whose complete results every task reads
 	Width  int       `cbor:"width,omitempty"`  // results per task, for a map with From
 	Steps  []Program `cbor:"steps,omitempty"`  // each reads the output of the previous one
-	// Generates means that the first step runs although its input is empty. It needs workers with FeatureCalls.
+	// Generates means that the first step runs although its input is empty.
 	Generates bool `cbor:"generates,omitempty" json:",omitempty"`
 
 	Partitions int         `cbor:"partitions,omitempty"`

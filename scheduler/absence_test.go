@@ -254,12 +254,6 @@ func TestPortableNodesCoordinateLast(t *testing.T) {
 		if s.SetNodes(noon, nodes); s.Stewards()[0] != "server" {
 			t.Errorf("the coordinators are %q", s.Stewards())
 		}
-
-		withOld := append(slices.Clone(nodes), Node{ID: "old", RanksAlike: true, NoStore: true})
-		s.SetNodes(noon, withOld)
-		if want := Stewards(job, m.Copies, []peer.ID{"a", "b", "c", "server"}); !slices.Equal(s.Stewards(), want) {
-			t.Errorf("the coordinators are %q, and an old worker reports to %q", s.Stewards(), want)
-		}
 	}
 }
 

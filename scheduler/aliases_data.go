@@ -48,9 +48,6 @@ func Stewards(job protocol.CID, copies int, members []peer.ID) []peer.ID {
 // Portables is a set of nodes that rank after all others. It may be nil.
 type Portables = rendezvous.Portables
 
-// HolderRanking says how a region ranks the holders of data. The zero value ranks all nodes alike.
-type HolderRanking = rendezvous.HolderRanking
-
 // SegmentBucket returns the bucket of a piece.
 func SegmentBucket(piece protocol.CID) int { return rendezvous.SegmentBucket(piece) }
 

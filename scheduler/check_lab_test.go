@@ -6,8 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/libp2p/go-libp2p/core/peer"
-
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -101,9 +99,7 @@ func (l *simLab) speaksAlone(n *simNode) string {
 	if onlyHere := len(s.m.Require.Nodes) > 0; onlyHere || n.plan.takenOver() && n.portable {
 		return ""
 	}
-	// If all rank alike, the server need not be a coordinator, so only the failure detector can report its absence.
-	seesServer := l.ranksAlike && slices.ContainsFunc(n.view, func(id peer.ID) bool { return !s.nodes[id].portable })
-	if since, apart := l.apart[n.id]; apart && n.portable && !seesServer {
+	if since, apart := l.apart[n.id]; apart && n.portable {
 		if d := s.now.Sub(since); d > 2*protocol.RankWait && d < majorityWait*9/10 {
 			return "I21"
 		}

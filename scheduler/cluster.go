@@ -20,7 +20,7 @@ import (
 // Invariants:
 //   - live is sorted by ID, and has no offline node.
 //   - gone has at most maxGone nodes, and none of them is live.
-//   - storing is a subset of live, and byRank is always the ranking of storing with ranksLast at its end.
+//   - storing is a subset of live, and byRank is always the ranking of storing with portables at its end.
 type cluster struct {
 	plan *Plan
 
@@ -31,7 +31,6 @@ type cluster struct {
 	fewSince time.Time // since when fewer nodes have been live than the job was committed to
 
 	portables Portables // the live nodes that are portable
-	ranksLast Portables // the same, or none while a live node ranks all alike
 	hold      wait      // why the job is held, as of the last tick; see absence
 
 	slowest float64        // the lowest rate of a link, and at most assumedRate
@@ -52,43 +51,38 @@ func (cl *cluster) update(now time.Time, nodes []Node) viewChange {
 	slices.SortFunc(cl.live, func(a, b Node) int { return cmp.Compare(a.ID, b.ID) })
 	change := viewChange{alive: make(map[peer.ID]bool, len(cl.live)), restarted: map[peer.ID]bool{}}
 	var storing []peer.ID
-	cl.portables = Portables{}
+	portables := Portables{}
 	cl.able = nil
 	cl.slowest = assumedRate
 	for _, n := range cl.live {
 		change.alive[n.ID] = true
 		cl.slowest = min(cl.slowest, rateOf(&n))
 		if n.Portable {
-			cl.portables[n.ID] = true
+			portables[n.ID] = true
 		}
 		if was := findSorted(known, n.ID); was == nil {
 			change.joined = true
 		} else if was.Boot != n.Boot {
 			change.restarted[n.ID] = true
 		}
-		if n.Stores() && !cl.cannotRead(&n) {
+		if n.Stores() {
 			storing = append(storing, n.ID)
 		}
 	}
 	cl.gone = departed(change.alive, nodes, known, cl.gone)
-	cl.rank(storing)
+	cl.rank(storing, portables)
 	cl.countNodes(now)
 	return change
 }
 
-// rank chooses the coordinators among the storing nodes. Portable nodes come last, unless a live node ranks all
-// alike. Its heartbeats would then miss the active coordinator, or it would take itself for that.
-func (cl *cluster) rank(storing []peer.ID) {
-	last := cl.portables
-	if slices.ContainsFunc(cl.live, func(n Node) bool { return n.RanksAlike && !n.Guest }) {
-		last = nil
-	}
-	if slices.Equal(storing, cl.storing) && maps.Equal(last, cl.ranksLast) {
+// rank chooses the coordinators among the storing nodes. Portable nodes come last.
+func (cl *cluster) rank(storing []peer.ID, portables Portables) {
+	if slices.Equal(storing, cl.storing) && maps.Equal(portables, cl.portables) {
 		return // ranking hashes every member, and the view is set every second
 	}
 	cl.storing = storing
-	cl.ranksLast = last
-	cl.byRank = last.Stewards(cl.plan.Job, cl.plan.Manifest.Copies, storing)
+	cl.portables = portables
+	cl.byRank = portables.Stewards(cl.plan.Job, cl.plan.Manifest.Copies, storing)
 }
 
 // departed returns up to maxGone distinct nodes from the lists that are not alive.
@@ -123,7 +117,7 @@ func (cl *cluster) coordinators() []peer.ID {
 func (cl *cluster) submitterYields() bool {
 	m := cl.plan.Manifest
 	isEarlyScript := m.Early && cl.plan.traits.Scripts
-	return isEarlyScript && cl.ranksLast[m.Submitter] && !cl.plan.Uncommitted()
+	return isEarlyScript && cl.portables[m.Submitter] && !cl.plan.Uncommitted()
 }
 
 // isLive reports whether a chosen node is live and has not restarted.
@@ -174,7 +168,7 @@ func (cl *cluster) findAble(stage int) []Node {
 		if inWrongRegion || n.Paused {
 			return true
 		}
-		return cl.cannotRead(&n) || n.Can(needs) != ""
+		return n.Can(needs) != ""
 	}
 	if !slices.ContainsFunc(cl.live, isUnable) { // thousands of waiting jobs would each keep a copy
 		return slices.Clip(cl.live)
@@ -235,9 +229,6 @@ func (cl *cluster) whyNoNode(stage int) string {
 		if cl.plan.votes.distrusted[n.ID] && c.Obstacle.Passes() {
 			return distrustedReason
 		}
-		if cl.cannotRead(n) && c.Obstacle.Passes() {
-			return outdatedReason
-		}
 		return c.Reason
 	}))
 }
@@ -266,19 +257,3 @@ func (cl *cluster) mayBePartitioned(now time.Time) bool {
 // A node may be unable to read a job's manifest: one of level 1, for example, cannot read a call with a delay.
 // Submission fails while such a node stores data, but it may join later. For such a job it is then neither a
 // coordinator nor a worker, and the job's state says what that costs.
-
-// cannotRead reports whether a node's release is too old for the job.
-func (cl *cluster) cannotRead(n *Node) bool { return n.CannotRead(cl.plan.Manifest) }
-
-// describeOutdated adds the storing nodes that cannot read an open job to its state, and lowers the
-// copies if too few others are left.
-func (cl *cluster) describeOutdated(st *protocol.JobState) {
-	for _, n := range cl.live {
-		if n.Stores() && cl.cannotRead(&n) && len(st.Outdated) < protocol.MaxSources {
-			st.Outdated = append(st.Outdated, n.ID)
-		}
-	}
-	if len(st.Outdated) > 0 {
-		st.Copies = min(st.Copies, len(cl.storing))
-	}
-}

@@ -56,7 +56,7 @@ func (c *confirmations) worker() (id peer.ID, ok bool) {
 func (c *confirmations) suffice(worker peer.ID) bool {
 	takesPart := func(id peer.ID) bool {
 		n := findSorted(c.cluster.live, id)
-		return n != nil && n.Stores() && !n.Guest && protocol.ByLabels(n.Has.Labels).Has(protocol.FeatureSmallJobs)
+		return n != nil && n.Stores() && !n.Guest
 	}
 	isStationary := func(id peer.ID) bool { return !c.cluster.portables[id] }
 	lacksStationary := slices.ContainsFunc(c.cluster.storing, isStationary) && !slices.ContainsFunc(c.role.coordinators, isStationary)

@@ -17,17 +17,14 @@ type smallJob struct {
 	ranked []peer.ID
 }
 
-// newSmallJob returns the job on the coordinator of a rank. The coordinators in older lack protocol.FeatureSmallJobs.
-func newSmallJob(now time.Time, rank int, older ...int) smallJob {
+// newSmallJob returns the job on the coordinator of a rank.
+func newSmallJob(now time.Time, rank int) smallJob {
 	job, m := protocol.NewCID(protocol.CodecDagCBOR, []byte("small")), simManifest(1, 0, false)
 	m.Mode = protocol.Provenance
 	ranked := Stewards(job, 3, []peer.ID{simID(0), simID(1), simID(2)})
 	var nodes []Node
-	for i, id := range ranked {
+	for _, id := range ranked {
 		nodes = append(nodes, Node{ID: id, Slots: 2, Has: simHas})
-		if !slices.Contains(older, i) {
-			nodes[i].Has.Labels = protocol.CurrentLevel.Labels()
-		}
 	}
 	plan, fact := NewPlan(job, m), &protocol.Fact{Job: job, Kind: protocol.Committed, Copies: 3}
 	plan.AddFact(protocol.Signed{Body: protocol.Encode(fact)}, fact)
@@ -86,11 +83,6 @@ func TestCoordinatorLeavesEndToWorker(t *testing.T) {
 	j.finish(1, root)
 	if j.settles(start) || !j.settles(start.Add(confirmWait)) {
 		t.Errorf("the coordinator does not wait exactly %s for the worker", confirmWait)
-	}
-
-	j = newSmallJob(start, 0, 2)
-	if j.finish(1, root); !j.settles(start) {
-		t.Error("the coordinator waits for a confirmation from an earlier release")
 	}
 }
 

@@ -11,17 +11,15 @@ import (
 func TestBinaryNeedsItsPlatform(t *testing.T) {
 	p := protocol.Program{Kind: protocol.Binary, Platform: "linux/arm64"}
 	m := &protocol.Manifest{Stages: []protocol.Stage{{Steps: []protocol.Program{p}}, {Kind: protocol.MergeStage, Combine: &p}}}
-	m.Require.Labels = []string{protocol.LabelResident} // as the submitter sets it
 	exec := []protocol.ProgramKind{protocol.Exec}
 	for _, c := range []struct {
 		has  protocol.Needs
 		want string
 	}{
-		{protocol.Needs{Kinds: exec, Labels: []string{protocol.LabelResident, "os=linux", "arch=arm64"}}, ""},
-		{protocol.Needs{Kinds: exec, Labels: []string{protocol.LabelResident, "os=linux", "arch=amd64"}}, "another platform"},
-		{protocol.Needs{Kinds: exec, Labels: []string{protocol.LabelResident, "os=darwin", "arch=arm64"}}, "another platform"},
-		{protocol.Needs{Labels: []string{protocol.LabelResident, "os=linux", "arch=arm64"}}, "--allow-exec"},
-		{protocol.Needs{Kinds: exec, Labels: []string{"os=linux", "arch=arm64"}}, "earlier release"},
+		{protocol.Needs{Kinds: exec, Labels: []string{"os=linux", "arch=arm64"}}, ""},
+		{protocol.Needs{Kinds: exec, Labels: []string{"os=linux", "arch=amd64"}}, "another platform"},
+		{protocol.Needs{Kinds: exec, Labels: []string{"os=darwin", "arch=arm64"}}, "another platform"},
+		{protocol.Needs{Labels: []string{"os=linux", "arch=arm64"}}, "--allow-exec"},
 	} {
 		for stage := range m.Stages {
 			n := Node{Has: c.has}

@@ -6,8 +6,6 @@ import (
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
-
-	"github.com/meshnode/meshnode/protocol"
 )
 
 // These tests concern the jobs in the queue that are no scripts. See batch_sim_test.go for scripts.
@@ -142,7 +140,6 @@ func TestPriorityIsStrict(t *testing.T) {
 func TestJobWaitsFromItsStartTime(t *testing.T) {
 	for _, isCall := range []bool{false, true} {
 		b := newBatchSim(t, 1, 1, 1)
-		b.nodes[0].Has.Labels = append(b.nodes[0].Has.Labels, protocol.FeatureCalls.Label())
 		b.occupy(3 * time.Minute)
 		job := batchJob{call: isCall, length: 10 * time.Second}
 		delayedJob := job

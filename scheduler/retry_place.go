@@ -39,9 +39,6 @@ func (r *retries) usable(k protocol.Key, ruling failure.Ruling) []Node {
 	if len(nodes) < r.nodesNeeded(k) {
 		nodes = r.eligible(k)
 	}
-	if ruling.Alone { // a node of an earlier release would crash without a trace
-		nodes = r.without(k, nodes, func(n Node) bool { return !protocol.ByLabels(n.Has.Labels).Has(protocol.FeatureAttempts) })
-	}
 	if len(r.plan.Manifest.Stages[k.Stage].Steps) == 0 {
 		return nodes
 	}

@@ -132,19 +132,14 @@ func (n *simNode) carrySubmit(x *simNode, a Ask, answer func(Reply)) {
 		return
 	}
 	x.disk.blocks[s.job] = true
-	begin := NewCommit
 	if s.life.small { // it came with the submission
-		begin = NewSmallCommit
 		for _, root := range s.life.closure {
 			x.disk.blocks[root] = true
 		}
-	}
-	isOlder := func(id peer.ID) bool { return !s.hasSmallJobs(s.nodes[id]) }
-	if s.life.small && !slices.ContainsFunc(x.view, isOlder) {
 		x.commitInRound(answer)
 		return
 	}
-	c := begin(s.job, s.life.closure, s.m.Copies, x.id, x.view, x.view)
+	c := NewCommit(s.job, s.life.closure, s.m.Copies, x.id, x.view, x.view)
 	ranks := Rank(string(s.job), x.view)
 	c.Doubt(ranks[:max(0, slices.Index(ranks, x.id))])
 	s.life.commitBegins(x)

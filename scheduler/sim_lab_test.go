@@ -15,7 +15,6 @@ import (
 // that the simulator calls for any scenario accept nil.
 type simLab struct {
 	stationary int           // the first nodes; the others are portable
-	ranksAlike bool          // as with an older release, a laptop may coordinate beside a server
 	detection  time.Duration // how long a node that is out of reach stays in a view
 	offline    runOutcome    // of a script that starts without a network
 	flaky      float64       // the share of other runs that fail

@@ -23,7 +23,6 @@ type simNode struct {
 
 	up                       bool
 	starts                   uint64 // the number of boots, which is also the boot ID
-	outdated                 bool   // its release cannot read the job
 	portable                 bool
 	coordinates              bool // at the start
 	hangs                    time.Time
@@ -156,7 +155,7 @@ func (n *simNode) wake(slept time.Duration) {
 
 // know loads the job on this node, with any state on its disk.
 func (n *simNode) know() {
-	if n.plan != nil || n.lifeOver() || n.outdated {
+	if n.plan != nil || n.lifeOver() {
 		return
 	}
 	n.plan = NewPlan(n.s.job, n.s.m)
@@ -219,8 +218,7 @@ func (n *simNode) look() {
 		n.nodes = append(n.nodes, Node{
 			Boot: s.nodes[id].starts, Load: running + queued, ID: id, Slots: 2, Has: s.nodes[id].has(),
 			Draining: s.nodes[id].draining, Paused: s.nodes[id].paused, Rate: s.knownRate(), Capacity: s.nodes[id].capacity(),
-			Outdated: s.nodes[id].outdated, Portable: s.nodes[id].portable && s.mutation != allStationary,
-			RanksAlike: s.lab != nil && s.lab.ranksAlike,
+			Portable: s.nodes[id].portable && s.mutation != allStationary,
 		})
 	}
 	s.noteState(n.coordinator, n.now())

@@ -26,9 +26,6 @@ func (n *simNode) has() protocol.Needs {
 	if n.s.m.Ranks.Nodes > 0 {
 		has.Labels = []string{protocol.LabelRanks, protocol.LabelRankNetwork}
 	}
-	if n.s.hasSmallJobs(n) {
-		has.Labels = append(slices.Clip(has.Labels), protocol.LevelSmallJobs.Label())
-	}
 	if !n.s.resources {
 		return has
 	}

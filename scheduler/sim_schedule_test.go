@@ -92,7 +92,7 @@ func (y *year) compareClocks() {
 // coordinators returns the nodes that should coordinate the job, in rank order.
 func (y *year) coordinators() (nodes []*simNode) {
 	for _, id := range Rank(string(y.job), y.live()) {
-		if n := y.nodes[id]; !n.outdated && len(nodes) < y.m.Copies {
+		if n := y.nodes[id]; len(nodes) < y.m.Copies {
 			nodes = append(nodes, n)
 		}
 	}
@@ -215,9 +215,6 @@ func (y *year) check(night int) {
 	if night < len(y.starts)-1 && (st.State.Ended() || !st.Schedule.Next.Equal(y.starts[night+1])) {
 		t.Fatalf("night %d: the job is %s (%s), and its next run is at %s", night, st.State, st.Error, st.Schedule.Next)
 	}
-	if old := y.nodes[y.ids[y.size]]; old.up != slices.Contains(st.Outdated, old.id) && !st.State.Ended() {
-		t.Fatalf("night %d: the state lists the outdated nodes %v", night, st.Outdated)
-	}
 }
 
 // checkSpace deletes from each disk what the node's ledger has dropped, and checks what is left.
@@ -272,7 +269,7 @@ func (y *year) runAllNights(t *testing.T, nights int) {
 		y.check(night)
 		y.checkSpace(night)
 		if night >= nights/3 && !y.nodes[y.ids[y.size]].up {
-			y.joinOutdated()
+			y.joinFirst()
 		}
 	}
 	for night := range y.missed {
@@ -286,8 +283,8 @@ func (y *year) runAllNights(t *testing.T, nights int) {
 	}
 }
 
-// joinOutdated starts a node of an earlier release, under an ID that ranks first.
-func (y *year) joinOutdated() {
+// joinFirst starts a node under an ID that ranks first.
+func (y *year) joinFirst() {
 	n := y.nodes[y.ids[y.size]]
 	delete(y.nodes, n.id)
 	for i := 0; Rank(string(y.job), y.ids)[0] != n.id; i++ {
@@ -295,7 +292,6 @@ func (y *year) joinOutdated() {
 		y.ids[y.size] = n.id
 	}
 	y.nodes[n.id] = n
-	n.outdated = true
 	n.boot()
 	y.pass(3 * time.Second)
 }

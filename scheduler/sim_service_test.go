@@ -195,7 +195,6 @@ func failingLabService(seed uint64) scenario {
 		replicas := 1 + rng.IntN(2)
 		c.m = serviceManifest(protocol.Service{Min: replicas, Max: replicas})
 		c.lab.stationary = 1
-		c.lab.ranksAlike = rng.IntN(2) == 0
 		c.service = &simService{slots: 2, load: 2 * time.Second, exitsAfter: func(n *simNode) time.Duration {
 			lasts := time.Second + n.s.upTo(10*time.Second)
 			if n.s.now.Add(lasts).After(n.s.lastFault) {

@@ -11,9 +11,6 @@ import (
 	"github.com/meshnode/meshnode/protocol"
 )
 
-// hasSmallJobs reports whether a node has protocol.FeatureSmallJobs. In every fifth scenario, half of the nodes lack it.
-func (s *sim) hasSmallJobs(n *simNode) bool { return s.seed%5 != 4 || n.index%2 == 1 }
-
 // simFunc is the program of a simulated call.
 var simFunc = protocol.Program{Kind: protocol.Func, Func: "f"}
 
@@ -76,7 +73,7 @@ func (n *simNode) commitInRound(answer func(Reply)) {
 
 // joinOf returns the receipt that the node signs together with r, if there is one.
 func (n *simNode) joinOf(r *protocol.Receipt) []protocol.SignedReceipt {
-	if n.plan == nil || !n.s.hasSmallJobs(n) || n.s.random { // a lineage needs a result of its own for each task
+	if n.plan == nil || n.s.random { // a lineage needs a result of its own for each task
 		return nil
 	}
 	join, ok := n.plan.JoinOf(r)
@@ -91,7 +88,7 @@ func (n *simNode) joinOf(r *protocol.Receipt) []protocol.SignedReceipt {
 // confirm returns the root for the node's acknowledgments.
 func (n *simNode) confirm() protocol.CID {
 	isUnable := len(n.disk.late) > 0 || n.draining
-	if isUnable || !n.s.hasSmallJobs(n) {
+	if isUnable {
 		return ""
 	}
 	return n.coordinator.Confirm(n.now())

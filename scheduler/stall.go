@@ -59,8 +59,6 @@ func (s *Steward) declined(n *Node, needs protocol.Needs, next protocol.Key, hel
 // whyExcluded returns why a node that meets the needs of a task is not asked for it, or "".
 func (s *Steward) whyExcluded(n *Node, k protocol.Key) string {
 	switch {
-	case s.cluster.cannotRead(n):
-		return outdatedReason
 	case s.plan.votes.distrusted[n.ID]:
 		return distrustedReason
 	case slices.Contains(s.plan.votes.voters[k], n.ID):
@@ -72,7 +70,6 @@ func (s *Steward) whyExcluded(n *Node, k protocol.Key) string {
 }
 
 const (
-	outdatedReason   = "it runs an earlier release (update it)"
 	distrustedReason = "other nodes disagree with its results"
 	portTakenReason  = "another replica has the port"
 )

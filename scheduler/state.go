@@ -158,7 +158,6 @@ func (s *Steward) State(now time.Time) protocol.JobState {
 
 // describeOpen adds what only a coordinator knows about an open job.
 func (s *Steward) describeOpen(now time.Time, st *protocol.JobState) {
-	s.cluster.describeOutdated(st)
 	st.Running, st.Queued = s.claims.held()
 	why := s.whyIdle(now)
 	st.Waiting, st.Cause = why.text, why.cause

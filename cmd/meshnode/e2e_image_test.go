@@ -44,7 +44,9 @@ func TestImages(t *testing.T) {
 	m.b = m.startSubmitter("b", "--sandbox", "--join", m.a.invite())
 	m.c = m.startSubmitter("c", "--allow-exec", "--join", m.a.invite())
 	m.meets(m.a, m.b, m.c)
-	eventually(t, "the workers offer commands", func() bool { return strings.Count(m.a.must("peer", "ls", "--json"), protocol.LabelFileSets) >= 2 })
+	eventually(t, "the workers offer commands", func() bool {
+		return strings.Count(m.a.must("peer", "ls", "--json"), protocol.CurrentLevel.Label()) >= 2
+	})
 	if strings.Count(m.a.must("peer", "ls", "--json"), protocol.LabelImages) < 2 {
 		needs.NotRun(t, "nodes cannot run images here; meshnode doctor says why")
 	}

@@ -146,9 +146,6 @@ func jobFacts(st node.JobStatus, d render.Description, known render.Names) [][]s
 	if next := st.Schedule.Next; !next.IsZero() {
 		rows.Add("next run", render.Time(&next))
 	}
-	if len(st.Outdated) > 0 {
-		rows.Add("old members", strings.Join(render.Map(st.Outdated, known.Short), ", ")+": cannot coordinate or run this job; update meshnode there")
-	}
 	if st.Preempted > 0 {
 		rows.Add("preempted", quantity.Count(st.Preempted, "run")+" gave way to other work")
 		rows.Add("preempted by", st.PreemptedBy.String())

@@ -164,10 +164,5 @@ func (n *Node) Invite(o api.InviteOptions) (string, error) {
 	if err := terms.Check(o.Roles, o.Nodes); err != nil {
 		return "", cause.Reword(api.ErrInput, err.Error())
 	}
-	if o.Person != "" {
-		if err := n.Cluster.CheckPeople(n.Group.Context()); err != nil {
-			return "", err
-		}
-	}
 	return n.Mesh.Invite(terms, cmp.Or(o.Nodes, 1), o.Roles, o.For)
 }

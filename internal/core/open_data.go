@@ -75,7 +75,7 @@ func (n *Node) openData() (err error) {
 	n.Entries, err = entries.New(entries.Config{
 		ID: n.Mesh.ID(), Boot: n.Mesh.Boot(), Mesh: n.Mesh, Region: n.Mesh, Wire: n.Wire, Store: n.Store.Entries(), Logger: log,
 		Live: n.Cluster.Storing, Fixed: fixed, Clock: n.Clock.Now, Over: n.Group.Err, MayWrite: n.mayWrite, Refused: n.Refused.Refuse,
-		Portables: func() scheduler.Portables { return n.Cluster.HolderRanking().Portables }, Skipped: n.Cluster.WarnSkipped,
+		Portables: n.Cluster.HolderRanking, Skipped: n.Cluster.WarnSkipped,
 		Stored: n.entryStored, HandedOver: func(e *protocol.Entry) { n.Content.HandedOver(e) },
 	})
 	if err != nil {

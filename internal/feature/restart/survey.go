@@ -8,7 +8,6 @@ import (
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/core/job/engine"
 	"github.com/meshnode/meshnode/protocol"
-	"github.com/meshnode/meshnode/scheduler"
 )
 
 // minRoom is the free space that it takes to store the end of a script's output, which is still in memory.
@@ -94,20 +93,8 @@ func (s *Service) obstacle(run engine.LocalRun) string {
 		return "it is being stopped"
 	case s.node.Store.Room() != nil || s.node.Store.Space().Free < minRoom:
 		return "the store has no room for what it has printed"
-	}
-
-	if at := slices.IndexFunc(run.Nodes, isUnaware); at >= 0 {
-		return fmt.Sprintf("node %s runs an earlier release, and might start it a second time", run.Nodes[at].Has.Name)
-	}
-	if !run.Handover.IsReady() {
+	case !run.Handover.IsReady():
 		return "it has not started yet, or has not read all of its standard input"
 	}
 	return ""
-}
-
-// isUnaware reports whether a node may coordinate a job, and would not wait for a worker that restarts.
-func isUnaware(n scheduler.Node) bool {
-	mayCoordinate := n.Stores() && !n.Offline
-	isDiscovered := n.Has.Cores > 0
-	return mayCoordinate && isDiscovered && !protocol.ByLabels(n.Has.Labels).Has(protocol.FeatureRestarts)
 }

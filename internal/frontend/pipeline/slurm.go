@@ -45,7 +45,7 @@ func (p *Steps) applySlurm(ctx context.Context, d *Description) ([]slurm.Depende
 	case d.options.Shell && !d.allVariables: // its code is not the user's
 	default:
 		plain := Plain{Code: t.Script, All: d.allVariables, InImage: d.Job.InImage}
-		d.variables = PassPlainVariables(ctx, p.Node, &d.Job.Spec, plain)
+		d.variables = PassPlainVariables(&d.Job.Spec, plain)
 		t.Notes = slices.Concat(t.Notes, d.variables.Sealed, d.variables.Notes)
 		report(p.Notify, d.variables.Problems)
 	}

@@ -1,11 +1,9 @@
 package pipeline
 
 import (
-	"context"
 	"fmt"
 	"os"
 	"slices"
-	"strings"
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/compat/slurm"
@@ -49,14 +47,15 @@ type Plain struct {
 	Code    string // its script, or its commands and their functions
 	All     bool   // the user has asked for all variables
 	InImage bool
+	// IsTransient means that nothing is stored that a member could retry.
+	IsTransient bool
 }
 
 // PassPlainVariables seals the variables of this process that a job's code names, or all of them, except for credentials.
 //
 // The user has not asked for the named variables, so they must not keep another member from retrying the job. They are
-// therefore shared with all submitters. While a member's release could not use them, they are reported and not sent.
-// The node is nil if nothing is stored that a member could retry.
-func PassPlainVariables(ctx context.Context, node Assessor, spec *api.JobSpec, job Plain) jobenv.Report {
+// therefore shared with all submitters.
+func PassPlainVariables(spec *api.JobSpec, job Plain) jobenv.Report {
 	sealed := *spec
 	export := jobenv.Export{Plain: true, ProjectAll: job.All, InImage: job.InImage}
 	report := jobenv.Inherit(&sealed, job.Code, export, os.Environ())
@@ -66,21 +65,11 @@ func PassPlainVariables(ctx context.Context, node Assessor, spec *api.JobSpec, j
 		return report
 	}
 
-	added := jobenv.Names(sealed.SealedEnv[len(spec.SealedEnv):])
-	if len(added) == 0 {
+	if len(sealed.SealedEnv) == len(spec.SealedEnv) {
 		return report
 	}
 	onlyThisNodeRetries := len(spec.Secrets)+len(spec.SealedEnv) > 0
-	if node != nil && !onlyThisNodeRetries {
-		if name, found := memberWithout(ctx, node, protocol.FeatureSharedEnv); found {
-			flag := "--env " + strings.Join(added, ",")
-			report.Sealed = nil
-			report.Flags = append(report.Flags, flag)
-			report.Problems = append(report.Problems, fmt.Sprintf("the script uses $%s, which is not sent, because node %s runs an "+
-				"earlier release and could then not retry the job; add %s if every member may read it",
-				strings.Join(added, ", $"), name, flag))
-			return report
-		}
+	if !job.IsTransient && !onlyThisNodeRetries {
 		spec.ShareSealedEnv = true
 	}
 	spec.SealedEnv = sealed.SealedEnv
@@ -96,18 +85,4 @@ func credentialNotes(left protocol.LeftOut) (notes []string) {
 		}
 	}
 	return notes
-}
-
-// memberWithout returns the name of a member of this region whose release is known to lack a feature. It ignores those
-// that have left or have been away for long.
-func memberWithout(ctx context.Context, node Assessor, f protocol.Feature) (name string, found bool) {
-	answer, _ := node.Candidates(ctx, api.CandidateQuery{OwnRegion: true}) // the submission reports a failure
-	for _, m := range answer.Members {
-		isGone := m.Peer.State == api.Left || m.Peer.State == api.Away
-		isKnown := len(m.Peer.Capabilities) > 0
-		if isKnown && !isGone && !protocol.ByLabels(m.Peer.Capabilities).Has(f) {
-			return m.Peer.Name, true
-		}
-	}
-	return "", false
 }

@@ -1,7 +1,6 @@
 package pipeline
 
 import (
-	"context"
 	"fmt"
 	"os"
 	"slices"
@@ -12,7 +11,6 @@ import (
 	"github.com/meshnode/meshnode/internal/compat/slurm"
 	"github.com/meshnode/meshnode/internal/frontend/jobenv"
 	"github.com/meshnode/meshnode/internal/frontend/script"
-	"github.com/meshnode/meshnode/protocol"
 )
 
 func TestPassVariables(t *testing.T) {
@@ -66,36 +64,26 @@ func TestSuggestionIncludesAdvisedExport(t *testing.T) {
 	}
 }
 
-// meshAt has one member of a level.
-type meshAt protocol.Level
-
-func (level meshAt) Candidates(context.Context, api.CandidateQuery) (api.Candidates, error) {
-	member := api.Peer{Name: "old", Capabilities: []string{protocol.Level(level).Label()}}
-	return api.Candidates{Members: []api.PeerCandidate{{Peer: member}}}, nil
-}
-
 func TestPassPlainVariables(t *testing.T) {
 	t.Setenv("TEST_DEPTH", "7")
 	t.Setenv("TEST_UNNAMED", "1")
 	t.Setenv("TEST_TOKEN", "correct-horse")
 	t.Setenv("TEST_REPO", "https://correct-horse@host")
-	const older, current = meshAt(2), meshAt(protocol.CurrentLevel)
 	for _, c := range []struct {
 		job           Plain
-		mesh          meshAt
 		secrets       []string
 		sealed, flags string
 		isShared      bool
 	}{
-		{job: Plain{Code: "true"}, mesh: older},
-		{job: Plain{Code: "echo $TEST_DEPTH"}, mesh: current, sealed: "TEST_DEPTH=7", isShared: true},
-		{job: Plain{Code: "echo $TEST_DEPTH"}, mesh: older, flags: "--env TEST_DEPTH"},
-		{job: Plain{Code: "echo $TEST_DEPTH $TEST_TOKEN"}, mesh: older, secrets: []string{"TEST_TOKEN"}, sealed: "TEST_DEPTH=7"},
-		{job: Plain{Code: "echo $TEST_TOKEN $TEST_REPO"}, mesh: current, flags: "--secret TEST_REPO --secret TEST_TOKEN"},
-		{job: Plain{Code: "echo $TEST_TOKEN", All: true}, mesh: older, sealed: "TEST_DEPTH=7 TEST_UNNAMED=1", flags: "--secret TEST_TOKEN"},
+		{job: Plain{Code: "true"}},
+		{job: Plain{Code: "echo $TEST_DEPTH"}, sealed: "TEST_DEPTH=7", isShared: true},
+		{job: Plain{Code: "echo $TEST_DEPTH", IsTransient: true}, sealed: "TEST_DEPTH=7"},
+		{job: Plain{Code: "echo $TEST_DEPTH $TEST_TOKEN"}, secrets: []string{"TEST_TOKEN"}, sealed: "TEST_DEPTH=7"},
+		{job: Plain{Code: "echo $TEST_TOKEN $TEST_REPO"}, flags: "--secret TEST_REPO --secret TEST_TOKEN"},
+		{job: Plain{Code: "echo $TEST_TOKEN", All: true}, sealed: "TEST_DEPTH=7 TEST_UNNAMED=1", flags: "--secret TEST_TOKEN"},
 	} {
 		spec := api.JobSpec{Secrets: c.secrets}
-		report := PassPlainVariables(t.Context(), c.mesh, &spec, c.job)
+		report := PassPlainVariables(&spec, c.job)
 		sealed := slices.DeleteFunc(spec.SealedEnv, func(pair string) bool { return !strings.HasPrefix(pair, "TEST_") })
 		if strings.Join(sealed, " ") != c.sealed || spec.ShareSealedEnv != c.isShared || len(spec.Env) > 0 {
 			t.Errorf("%+v: sealed %q (shared: %t), and in clear text %q", c, sealed, spec.ShareSealedEnv, spec.Env)

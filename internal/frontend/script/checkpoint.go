@@ -13,7 +13,6 @@ import (
 	"github.com/meshnode/meshnode/internal/base/shellword"
 	"github.com/meshnode/meshnode/internal/core/task/shellcmd"
 	"github.com/meshnode/meshnode/internal/frontend/project"
-	"github.com/meshnode/meshnode/protocol"
 )
 
 // addCheckpoint checks o.Checkpoint, and makes it relative to the working directory dir. It returns the
@@ -44,7 +43,6 @@ func (o *Options) addCheckpoint(dir string) (existing []string, err error) {
 			existing = append(existing, name)
 		}
 	}
-	o.Spec.Require.Labels = append(slices.Clip(o.Spec.Require.Labels), protocol.FeatureCheckpoints.Label())
 	return existing, nil
 }
 

@@ -39,9 +39,6 @@ func TestCheckpointDir(t *testing.T) {
 			if e.Checkpoint != c.dir || strings.Join(e.ReturnAs, " ") != c.returns || sent != c.sent {
 				t.Errorf("saves %q and returns %q; sent: %t", e.Checkpoint, e.ReturnAs, sent)
 			}
-			if !slices.Contains(job.Spec.Require.Labels, protocol.LabelCheckpoints) {
-				t.Error("a worker of an earlier release may take the job")
-			}
 		})
 	}
 }

@@ -112,15 +112,6 @@ func LargestOffer(nodes []Node, needs protocol.Needs) string {
 	return ""
 }
 
-// CannotRead reports whether the node's release is known to be too old for a manifest.
-func (n *Node) CannotRead(m *protocol.Manifest) bool {
-	isDiscovered := n.Has.Cores > 0
-	if f, isNeeded := m.ReadersNeed(); isNeeded && isDiscovered && !protocol.ByLabels(n.Has.Labels).Has(f) {
-		return true
-	}
-	return n.Outdated && m.Coordinated()
-}
-
 // LacksBeside returns what the node lacks for a task while other tasks hold a part of it, such as "GPUs", or "".
 func (n *Node) LacksBeside(needs protocol.Needs, held []protocol.Holding) string {
 	pool := alloc.New(n.Has)

@@ -17,8 +17,6 @@ func NeedsOf(m *protocol.Manifest, stage int) protocol.Needs {
 		n.Pinned = m.Policy.Once
 		n.Script = m.Traits().Scripts
 		n.Endless = m.Traits().Replicas
-	} else if s.Combine != nil && s.Combine.Kind == protocol.Binary {
-		n.Labels = []string{protocol.FeatureResident.Label()}
 	}
 	if HasRanks(m, stage) {
 		n.Ranks = m.Ranks.Nodes

@@ -43,21 +43,15 @@ type Node struct {
 	// LacksKey means that the node is not known to have been passed the key of the job's variables. Outside a
 	// job's own view it is unset, because a node that meets the requirements can get the key.
 	LacksKey bool
-	// Outdated means that the node's release cannot read protocol.ManifestCoordinated. A mesh refuses such a
-	// node, so only a program that drives the scheduler by itself sets this field.
-	Outdated bool
 	// Portable means that the node is a laptop or the like, which may sleep or leave at any time. Any other node
 	// is stationary.
 	Portable bool
-	// RanksAlike means that the node's release ranks portable nodes like all others. As with Outdated, a
-	// mesh has no such node.
-	RanksAlike bool
 	// Trip is the round-trip time to the node, or 0 if it is unknown.
 	Trip time.Duration
 	// Rate is the measured speed of block transfers to or from the node in bytes per second, or 0 if
 	// it is unknown.
 	Rate float64
-	// Capacity is the size of the node's store, or 0 if the node is not known to keep segments.
+	// Capacity is the size of the node's store, or 0 if it is unknown.
 	Capacity int64
 }
 
@@ -140,9 +134,6 @@ func (n *Node) obstacle(needs protocol.Needs) (protocol.Lack, string) {
 	}
 	for _, l := range needs.Labels {
 		if !slices.Contains(n.Has.Labels, l) {
-			if slices.Contains(protocol.CurrentLevel.Labels(), l) {
-				return protocol.LackOther, "it runs an earlier release (update it)"
-			}
 			switch l {
 			case protocol.LabelRanks:
 				return protocol.LackOther, "it cannot run ranks (update it)"
@@ -156,6 +147,9 @@ func (n *Node) obstacle(needs protocol.Needs) (protocol.Lack, string) {
 				}
 				return protocol.LackOther, "it cannot run images (they need user namespaces and overlay mounts; " +
 					"meshnode doctor there says what is missing)"
+			}
+			if protocol.IsCapability(l) {
+				return protocol.LackOther, "it runs an earlier release (update it)"
 			}
 			if strings.HasPrefix(l, "os=") || strings.HasPrefix(l, "arch=") {
 				return protocol.LackLabel, fmt.Sprintf("it lacks the label %q (it is of another platform)", l)
@@ -177,11 +171,7 @@ func (n *Node) obstacle(needs protocol.Needs) (protocol.Lack, string) {
 
 // cannotGetKey returns the reason that the node cannot decrypt variables that follow their job, or "".
 func (n *Node) cannotGetKey(needs *protocol.Needs) (protocol.Lack, string) {
-	switch {
-	case !needs.KeyFollows || slices.Contains(needs.Recipients, n.ID):
-	case !protocol.ByLabels(n.Has.Labels).Has(protocol.FeatureJobKeys):
-		return protocol.LackOther, "it cannot decrypt the job's variables, because it runs an earlier release (update it)"
-	case n.LacksKey:
+	if needs.KeyFollows && n.LacksKey && !slices.Contains(needs.Recipients, n.ID) {
 		return protocol.LackOther, "it cannot decrypt the job's variables yet (it gets their key once the submitter's node, " +
 			"or another node that could run the job, is online)"
 	}

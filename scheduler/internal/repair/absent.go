@@ -87,7 +87,7 @@ func (r *Repair) presumedHolders(written time.Time) (ids []peer.ID) {
 	if !r.givenUp.IsZero() && !written.After(r.givenUp) {
 		return nil
 	}
-	for id := range r.holders.Portables {
+	for id := range r.holders {
 		ids = append(ids, id)
 	}
 	slices.Sort(ids)

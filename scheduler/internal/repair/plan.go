@@ -319,9 +319,9 @@ func (r *Repair) placements(s Survey, target func(item *Item, holders []peer.ID)
 	return out
 }
 
-// MayDrop is [rendezvous.HolderRanking.MayDrop] for members that all rank alike.
+// MayDrop is [rendezvous.Portables.MayDrop] for members that all rank alike.
 func MayDrop(key string, copies int, self peer.ID, members, confirmed []peer.ID) bool {
-	return rendezvous.HolderRanking{}.MayDrop(rendezvous.Rank(key, members), copies, self, confirmed)
+	return rendezvous.Portables{}.MayDrop(rendezvous.Rank(key, members), copies, self, confirmed)
 }
 
 // Surplus returns the pinned pieces of a survey that this node may drop; see [MayDrop].
@@ -346,7 +346,7 @@ func (r *Repair) misplaced(order *ranking, item Item, holders []peer.ID) bool {
 	}
 	successors := holders
 	if !item.Stays {
-		successors = slices.Concat(r.holders.Portables.Stationary(order.plain()), holders)
+		successors = slices.Concat(r.holders.Stationary(order.plain()), holders)
 	}
 	return r.holders.MayDrop(order.plain(), item.Copies, r.cfg.Self, successors)
 }

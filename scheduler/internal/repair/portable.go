@@ -28,9 +28,9 @@ const (
 )
 
 // SetRanking sets the nodes that rank last as holders, and those that do as the coordinators of jobs. The two
-// differ while some member runs an earlier release.
-func (r *Repair) SetRanking(now time.Time, holders rendezvous.HolderRanking, coordinators rendezvous.Portables) {
-	reranked := !holders.Equal(r.holders)
+// differ until the region has begun to rank its holders.
+func (r *Repair) SetRanking(now time.Time, holders, coordinators rendezvous.Portables) {
+	reranked := !maps.Equal(holders, r.holders)
 	if !reranked && maps.Equal(coordinators, r.coordinators) {
 		return
 	}
@@ -42,22 +42,22 @@ func (r *Repair) SetRanking(now time.Time, holders rendezvous.HolderRanking, coo
 	r.reconsider(now)
 }
 
-func (r *Repair) countStationary() { r.stationary = len(r.holders.Portables.Stationary(r.members)) }
+func (r *Repair) countStationary() { r.stationary = len(r.holders.Stationary(r.members)) }
 
 // noteArrivals reacts to the members in boots that are new.
 func (r *Repair) noteArrivals(now time.Time, boots map[peer.ID]uint64) {
-	if len(r.holders.Portables) == 0 {
+	if len(r.holders) == 0 {
 		return
 	}
 	var portable, stationary bool
 	for id := range boots {
 		if _, present := r.boots[id]; !present {
-			portable = portable || r.holders.Portables[id]
-			stationary = stationary || !r.holders.Portables[id]
+			portable = portable || r.holders[id]
+			stationary = stationary || !r.holders[id]
 		}
 	}
 
-	if stationary && r.holders.Portables[r.cfg.Self] {
+	if stationary && r.holders[r.cfg.Self] {
 		r.recheckStationary(now)
 	}
 	for _, g := range r.groups {
@@ -76,9 +76,7 @@ func (r *Repair) recheckStationary(now time.Time) {
 }
 
 // hasLongGrace reports whether the copies of a node count for PortableGrace.
-func (r *Repair) hasLongGrace(id peer.ID) bool {
-	return r.holders.Portables[id] && !r.holders.Unaware[id]
-}
+func (r *Repair) hasLongGrace(id peer.ID) bool { return r.holders[id] }
 
 // graceOf returns how long an absent node is remembered.
 func (r *Repair) graceOf(id peer.ID) time.Duration {
@@ -137,7 +135,7 @@ func (o *ranking) portables(item Item) rendezvous.Portables {
 	if item.Kind == ItemLedger && len(o.r.coordinators) == 0 {
 		return nil
 	}
-	return o.r.holders.Portables
+	return o.r.holders
 }
 
 // withoutMisplaced leaves out the stationary holders of a ranked item that are not among the first target nodes.
@@ -178,7 +176,7 @@ func (r *Repair) copiesToStationary(order *ranking, item Item, holders []peer.ID
 func (r *Repair) keptHolders(item Item, holders []peer.ID) (ids []peer.ID) {
 	for _, id := range holders {
 		followsRank := item.Ranked || item.Owner != ""
-		if item.Stays || r.holders.Portables[id] && followsRank {
+		if item.Stays || r.holders[id] && followsRank {
 			ids = append(ids, id)
 		}
 	}
@@ -187,4 +185,4 @@ func (r *Repair) keptHolders(item Item, holders []peer.ID) (ids []peer.ID) {
 }
 
 // RanksPortables reports whether some nodes rank last as holders.
-func (r *Repair) RanksPortables() bool { return len(r.holders.Portables) > 0 }
+func (r *Repair) RanksPortables() bool { return len(r.holders) > 0 }

@@ -32,7 +32,7 @@ func idsOf(names string) (ids []peer.ID) {
 func newLabNode(self peer.ID, live string) *labNode {
 	n := &labNode{Repair: NewRepair(repairEpoch, RepairConfig{Self: self}), now: repairEpoch}
 	portables := rendezvous.Portables{"1": true, "2": true, "3": true, "4": true, "5": true}
-	n.SetRanking(n.now, rendezvous.HolderRanking{Portables: portables}, portables)
+	n.SetRanking(n.now, portables, portables)
 	n.setLive(live)
 	return n
 }

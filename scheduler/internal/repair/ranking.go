@@ -36,7 +36,7 @@ func (o *ranking) plain() []peer.ID {
 // holders returns the order in which members get copies.
 func (o *ranking) holders() []peer.ID {
 	if o.holderOrder == nil {
-		o.holderOrder = o.r.holders.Portables.Last(slices.Clone(o.plain()))
+		o.holderOrder = o.r.holders.Last(slices.Clone(o.plain()))
 	}
 	return o.holderOrder
 }

@@ -101,7 +101,7 @@ type Repair struct {
 	absent     map[peer.ID]time.Time // when former members disappeared, during their grace period
 	lost       map[peer.ID]time.Time // when nodes last disappeared or restarted; the latest few
 
-	holders      rendezvous.HolderRanking
+	holders      rendezvous.Portables
 	coordinators rendezvous.Portables
 	stationary   int              // the members that do not rank last as holders
 	overdue      map[peer.ID]bool // the portable nodes in absent whose usual grace period is over
@@ -184,7 +184,7 @@ func (r *Repair) Track(now time.Time, desired RepairGroup) {
 	}
 	g.RepairGroup = desired
 	g.assumed = true
-	if !desired.Since.After(r.recheckedAt) && r.holders.Portables[r.cfg.Self] {
+	if !desired.Since.After(r.recheckedAt) && r.holders[r.cfg.Self] {
 		g.mayLackStationary = true
 	}
 	g.changed = cmp.Or(g.changed, now)
@@ -256,8 +256,8 @@ func (r *Repair) evaluate(g *repairGroup, at time.Time, surveyed bool) {
 	if g.stale || g.partial && order.leads(r.cfg.Self) { // the observations may hide a last copy
 		need(RepairLastCopy, safeCopies)
 	}
-	if g.mayLackStationary && len(r.holders.Portables) > 0 && r.stationary > 0 {
-		if r.holders.Portables[r.cfg.Self] {
+	if g.mayLackStationary && len(r.holders) > 0 && r.stationary > 0 {
+		if r.holders[r.cfg.Self] {
 			need(RepairLastCopy, safeCopies)
 		}
 		need(RepairRoutine, safeCopies)

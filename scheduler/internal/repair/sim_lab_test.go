@@ -16,44 +16,29 @@ const (
 	rankAlike     mutation = "portable nodes rank like all others"
 	forgetLaptops mutation = "an absent portable node is forgotten like any other"
 	dropAlike     mutation = "a stationary node drops its copy on the word of portable ones"
-	ignoreUnaware mutation = "an unaware member is taken for a stationary one"
 )
 
-var labMutations = []mutation{rankAlike, forgetLaptops, dropAlike, ignoreUnaware}
+var labMutations = []mutation{rankAlike, forgetLaptops, dropAlike}
 
 // order returns some nodes in the order in which they get copies.
 func (s *repairSim) order(key string, ids []peer.ID) []peer.ID {
-	return s.ranking.Portables.Last(s.capacities.Rank(key, ids))
+	return s.ranking.Last(s.capacities.Rank(key, ids))
 }
 
 // ranking returns the ranking that the node follows.
-func (n *repairNode) ranking() rendezvous.HolderRanking {
-	s := n.s
-	switch {
-	case s.ranking.Unaware[n.id] || s.mutation == rankAlike:
-		return rendezvous.HolderRanking{}
-	case s.mutation == ignoreUnaware:
-		portables := maps.Clone(s.ranking.Portables)
-		maps.DeleteFunc(portables, func(id peer.ID, _ bool) bool { return s.ranking.Unaware[id] })
-		return rendezvous.HolderRanking{Portables: portables}
+func (n *repairNode) ranking() rendezvous.Portables {
+	if n.s.mutation == rankAlike {
+		return nil
 	}
-	return s.ranking
+	return n.s.ranking
 }
 
 // order returns the members in the node's view, in the order in which it gives them copies.
 func (n *repairNode) order(key string) []peer.ID {
-	return n.ranking().Portables.Last(n.s.capacities.Rank(key, n.storing))
+	return n.ranking().Last(n.s.capacities.Rank(key, n.storing))
 }
 
-// coordinators returns the nodes that rank last as coordinators, which none do while an unaware one is live.
-func (n *repairNode) coordinators() rendezvous.Portables {
-	if slices.ContainsFunc(n.storing, func(id peer.ID) bool { return n.s.ranking.Unaware[id] }) {
-		return nil
-	}
-	return n.ranking().Portables
-}
-
-func (n *repairNode) portable() bool { return n.s.ranking.Portables[n.id] }
+func (n *repairNode) portable() bool { return n.s.ranking[n.id] }
 
 func (s *repairSim) servers() nodeSet {
 	return s.nodesWhere(func(n *repairNode) bool { return !n.portable() })
@@ -147,28 +132,10 @@ func (s *repairSim) labStorm() {
 func (s *repairSim) checkOnServers() {
 	for _, g := range s.groups {
 		for _, item := range g.items {
-			unreachableLedger := item.Kind == ItemLedger && len(s.ranking.Unaware) > 0
-			if item.holders != 0 && item.holders&s.servers() == 0 && !unreachableLedger {
+			if item.holders != 0 && item.holders&s.servers() == 0 {
 				s.failf("%s is only on the portable nodes %b", string(item.Root), item.holders)
 			}
 		}
-	}
-}
-
-// admitUnaware adds a node that ranks all others alike. Copying must come to an end, and lose nothing.
-func (s *repairSim) admitUnaware() {
-	if len(s.nodes) == maxSimNodes {
-		return
-	}
-	id := peer.ID(rune('a' + len(s.nodes)))
-	s.ranking = rendezvous.HolderRanking{Portables: maps.Clone(s.ranking.Portables), Unaware: map[peer.ID]bool{id: true}}
-	s.ranking.Portables[id] = true
-	s.join()
-	for round := range 5 {
-		s.atNight = round >= 3
-		s.run(settleTime)
-		s.collect()
-		s.checkOnServers()
 	}
 }
 
@@ -176,9 +143,9 @@ func (s *repairSim) admitUnaware() {
 func simulateLab(seed uint64, m mutation) error {
 	s := newRepairSim(seed, m)
 	servers, laptops := 1+s.rng.IntN(3), 2+s.rng.IntN(4)
-	s.ranking.Portables = rendezvous.Portables{}
+	s.ranking = rendezvous.Portables{}
 	for i := range laptops {
-		s.ranking.Portables[peer.ID(rune('a'+servers+i))] = true
+		s.ranking[peer.ID(rune('a'+servers+i))] = true
 	}
 	s.populate(seed, servers+laptops)
 	for range 3 {
@@ -190,7 +157,6 @@ func simulateLab(seed uint64, m mutation) error {
 		s.checkOnServers()
 	}
 	s.checkIdle()
-	s.admitUnaware()
 	return s.err
 }
 

@@ -88,7 +88,7 @@ func (n *repairNode) refresh() {
 			n.storing = append(n.storing, other.id)
 		}
 	}
-	n.machine.SetRanking(n.s.time(), n.ranking(), n.coordinators())
+	n.machine.SetRanking(n.s.time(), n.ranking(), n.ranking())
 	n.machine.SetMembers(n.s.time(), n.mutateView())
 	n.wake()
 }
@@ -189,7 +189,7 @@ func (n *repairNode) survey(survey *Survey, enough int) {
 		}
 		for i, item := range survey.Items {
 			found := len(survey.Holders[i])
-			waitsItsTurn := item.Owner != "" || n.ranking().Portables[n.id]
+			waitsItsTurn := item.Owner != "" || n.ranking()[n.id]
 			if waitsItsTurn && slices.Index(order, n.id) >= from && slices.Contains(survey.Holders[i], n.id) {
 				found-- // its own piece may be surplus
 			}
@@ -209,7 +209,7 @@ func (n *repairNode) survey(survey *Survey, enough int) {
 
 // place carries out a placement. A ranked one falls back to any member if a designated one fails.
 func (n *repairNode) place(p RepairPlacement) {
-	s, portables := n.s, n.ranking().Portables
+	s, portables := n.s, n.ranking()
 	order := portables.LastKeeping(s.capacities.Rank(p.Key, n.storing), p.Keep)
 	responding := s.nodesWhere((*repairNode).responds)
 	for _, root := range p.Roots {
@@ -229,7 +229,7 @@ func (n *repairNode) place(p RepairPlacement) {
 		}
 		switch {
 		case p.Kind == ItemLedger: // any node that knows the job can send what it has
-			fill(lists.First(p.Copies, n.coordinators().Last(s.capacities.Rank(p.Key, n.storing))), p.Copies)
+			fill(lists.First(p.Copies, n.ranking().Last(s.capacities.Rank(p.Key, n.storing))), p.Copies)
 		case item.holders&responding == 0:
 		case p.Owner != "": // a node that does not take a piece passes it to the next
 			for size := min(p.Target, len(order)); size <= len(order); size++ {
@@ -282,7 +282,7 @@ func (n *repairNode) collect() {
 			}
 			ranking := n.ranking()
 			if n.s.mutation == dropAlike {
-				ranking = rendezvous.HolderRanking{}
+				ranking = nil
 			}
 			mayDrop := ranking.MayDrop(rendezvous.Rank(g.key, n.storing), item.Copies, n.id, confirmed)
 			if mayDrop || n.s.mutation == dropUnranked && len(confirmed) > item.Copies {

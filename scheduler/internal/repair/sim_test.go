@@ -68,7 +68,7 @@ type repairSim struct {
 	joined     nodeSet // the nodes that started later
 	downSince  map[peer.ID]time.Time
 	capacities rendezvous.Capacities
-	ranking    rendezvous.HolderRanking // zero except in a lab
+	ranking    rendezvous.Portables // nil except in a lab
 	groups     []*simGroup
 	items      map[protocol.CID]*simItem
 
@@ -191,7 +191,7 @@ func (s *repairSim) write(g *simGroup, item Item) int {
 	copies := min(item.Copies, len(order))
 	if !item.Ranked {
 		s.rng.Shuffle(len(order), func(i, j int) { order[i], order[j] = order[j], order[i] })
-		s.ranking.Portables.Last(order)
+		s.ranking.Last(order)
 	}
 	order = slices.DeleteFunc(order, func(id peer.ID) bool { return s.node(id).full && item.Kind != ItemLedger })
 	if len(order) < copies {

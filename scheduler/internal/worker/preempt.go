@@ -42,16 +42,6 @@ func givesWay(t *protocol.Turn) bool { return t.Preemptible && t.Script }
 
 func (x *workItem) givesWay() bool { return givesWay(&x.turn) }
 
-// markPreemptible completes the offer of a coordinator whose release does not know protocol.Turn.Preemptible.
-func markPreemptible(o *protocol.Offer) *protocol.Offer {
-	if o.Seat != nil || !slices.Contains(o.Needs.Labels, protocol.LabelPreemption) {
-		return o
-	}
-	marked := *o
-	marked.Turn.Preemptible = true
-	return &marked
-}
-
 // vacancy is an unused part of a node.
 type vacancy struct {
 	pool  *alloc.Pool

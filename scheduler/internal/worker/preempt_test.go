@@ -128,18 +128,6 @@ func TestPoolWorkerDoesNotExitForAPreemptibleScript(t *testing.T) {
 	}
 }
 
-func TestLabelMarksTheOffersOfEarlierReleases(t *testing.T) {
-	n := newGPUNode(t, 1)
-	n.script("sweep", oneSlot, true)
-	for tasks, labels := range [][]string{{protocol.LabelPreemption}, nil} {
-		needs := protocol.Needs{Kinds: oneSlot.Kinds, Labels: labels}
-		o := &protocol.Offer{Job: "next", Stage: tasks, Tasks: 1, Needs: needs, Turn: protocol.Turn{Script: true, Submitted: n.now}}
-		if bid := effecttest.Sent[*protocol.Bid](t, n.w.Offered(n.now, "s", o, 0, "")); bid.Tasks != tasks || len(bid.Stops) != tasks {
-			t.Errorf("with the labels %q, the bid is %+v, want %d tasks and stops", labels, bid, tasks)
-		}
-	}
-}
-
 func TestOfferThatContradictsItsPreemptibleTicket(t *testing.T) {
 	n := newGPUNode(t, 1)
 	n.script("ordinary", oneSlot, false)

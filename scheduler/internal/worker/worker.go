@@ -167,7 +167,6 @@ func (w *Worker) Offered(now time.Time, from peer.ID, o *protocol.Offer, missing
 	if w.parents.drainBars(o.Turn.Depth) {
 		refusal = member.DrainRefusal
 	}
-	o = markPreemptible(o)
 	d := w.sizer.demandOf(jobStage{o.Job, o.Stage}, &o.Needs, &o.Turn)
 	bid := &protocol.Bid{Job: o.Job, Reservation: o.Reservation, Missing: missing, Refusal: refusal, Free: w.Free()}
 	bid.Full = refusal != "" && refusal == w.full

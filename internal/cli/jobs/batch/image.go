@@ -7,32 +7,15 @@ import (
 	"io"
 	"os"
 	"runtime"
-	"slices"
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/base/termtext"
-	"github.com/meshnode/meshnode/internal/cli/jobs/pull"
 	"github.com/meshnode/meshnode/internal/core/task/image"
 	"github.com/meshnode/meshnode/internal/feature/commands/command"
 	"github.com/meshnode/meshnode/internal/feature/images/imagecache"
 	"github.com/meshnode/meshnode/internal/server/localapi"
-	"github.com/meshnode/meshnode/internal/server/localapi/route"
-	"github.com/meshnode/meshnode/protocol"
 )
-
-// checkNoImage fails if a job has an image, which a local node of an earlier release leaves out of its tasks.
-func checkNoImage(ctx context.Context, c *localapi.Client, job protocol.CID) error {
-	st, err := c.JobStatus(ctx, job)
-	if err != nil || !slices.Contains(st.Require.Labels, protocol.LabelImages) {
-		return err
-	}
-	peers, err := c.Peers(ctx)
-	if slices.ContainsFunc(peers, pull.IsLocalWithoutImages) {
-		return fmt.Errorf("%w, and cannot provide the job's image", route.ErrOldNode)
-	}
-	return err
-}
 
 // localImage unpacks a task's image into the cache of this machine's node. It returns nil for a nil image.
 func localImage(ctx context.Context, c *localapi.Client, img *api.Image, nodeDir string) (_ *command.Image, release func(), err error) {

@@ -62,11 +62,6 @@ func Shell(ctx context.Context, c *localapi.Client, job protocol.CID, o ShellOpt
 	if err != nil {
 		return err
 	}
-	if t.Image == nil {
-		if err := checkNoImage(ctx, c, job); err != nil {
-			return err
-		}
-	}
 	img, release, err := localImage(ctx, c, t.Image, o.NodeDir)
 	if err != nil {
 		return err

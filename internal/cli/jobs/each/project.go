@@ -33,26 +33,23 @@ type variables struct {
 	spec api.JobSpec // has nothing else
 }
 
-// findVariables selects the variables of a plan's commands. See pipeline.PassPlainVariables for node.
-func findVariables(ctx context.Context, node pipeline.Assessor, p *plan.Plan) variables {
+// findVariables selects the variables of a plan's commands.
+func findVariables(p *plan.Plan) variables {
 	o := p.Options
 	v := variables{spec: api.JobSpec{Env: p.Env, Secrets: o.Secrets}}
 	if o.ProjectAll {
 		v.Report = jobenv.Inherit(&v.spec, p.Code(), jobenv.Export{ProjectAll: true}, os.Environ())
 		return v
 	}
-	if o.OnEveryNode() {
-		node = nil
-	}
-	job := pipeline.Plain{Code: p.Code(), All: o.AllVariables(), InImage: o.Image != nil}
-	v.Report = pipeline.PassPlainVariables(ctx, node, &v.spec, job)
+	job := pipeline.Plain{Code: p.Code(), All: o.AllVariables(), InImage: o.Image != nil, IsTransient: o.OnEveryNode()}
+	v.Report = pipeline.PassPlainVariables(&v.spec, job)
 	return v
 }
 
 // passVariables gives a plan's commands their variables, once it has read its input. Those of --project=all are part of
 // the bundle, so the plan has them already.
-func passVariables(ctx context.Context, node pipeline.Assessor, p *plan.Plan) variables {
-	v := findVariables(ctx, node, p)
+func passVariables(p *plan.Plan) variables {
+	v := findVariables(p)
 	if !p.Options.ProjectAll {
 		p.Inherit(v.spec.SealedEnv)
 	}
@@ -100,7 +97,7 @@ func (r *runner) reportInputs(env envplan.Plan, v variables, unsent []script.Uns
 // dryRun prints the commands that would run. For a project, it lists the files and variables on stderr.
 func dryRun(ctx context.Context, p *plan.Plan, width int, stdout, stderr io.Writer) error {
 	p.OnBundle = func(b *bundle.Bundle) {
-		v := passVariables(ctx, nil, p)
+		v := passVariables(p)
 		if p.Options.Project {
 			notice.PrintPreview(stderr, pipeline.NewPreview(&v.spec, b.SharedFiles(), slices.Concat(b.LeftOut(), v.LeftOut)))
 		}

@@ -51,7 +51,7 @@ func Run(ctx context.Context, home config.Home, p *plan.Plan, stdout, stderr io.
 		return err
 	}
 	if o.ProjectAll {
-		p.SealedEnv = findVariables(ctx, nil, p).spec.SealedEnv
+		p.SealedEnv = findVariables(p).spec.SealedEnv
 	}
 	if o.DryRun {
 		return dryRun(ctx, p, width, stdout, stderr)
@@ -95,7 +95,7 @@ func Run(ctx context.Context, home config.Home, p *plan.Plan, stdout, stderr io.
 		return err
 	}
 	r := &runner{plan: p, client: c, bundle: ready.Bundle, python: env, out: stdout, errout: os.Stderr}
-	passed := passVariables(ctx, c, p)
+	passed := passVariables(p)
 	r.sharesEnv = passed.spec.ShareSealedEnv
 	r.fetch = func(ctx context.Context, d api.TaskDone, w io.Writer) error { return c.Cat(ctx, d.Result, w) }
 	if p.Concurrency != (parallel.Concurrency{}) {

@@ -3,7 +3,6 @@ package pull
 import (
 	"context"
 	"errors"
-	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -15,7 +14,6 @@ import (
 	"github.com/meshnode/meshnode/internal/base/quantity"
 	"github.com/meshnode/meshnode/internal/base/termtext"
 	"github.com/meshnode/meshnode/internal/server/localapi"
-	"github.com/meshnode/meshnode/internal/server/localapi/route"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -36,9 +34,6 @@ func Architectures(ctx context.Context, c *localapi.Client, need protocol.Requir
 		if err != nil {
 			return nil, err
 		}
-		if slices.ContainsFunc(answer.Members, func(m api.PeerCandidate) bool { return IsLocalWithoutImages(m.Peer) }) {
-			return nil, fmt.Errorf("%w, and does not support --image", route.ErrOldNode)
-		}
 		if archs := architectures(answer.Members); len(archs) > 0 {
 			return archs, nil
 		}
@@ -49,12 +44,6 @@ func Architectures(ctx context.Context, c *localapi.Client, need protocol.Requir
 			return nil, context.Cause(ctx)
 		}
 	}
-}
-
-// IsLocalWithoutImages reports whether p is the local node, and still runs a release from before images. That
-// happens between replacing the binary and restarting the node.
-func IsLocalWithoutImages(p api.Peer) bool {
-	return p.Self && !protocol.ByLabels(p.Capabilities).Has(protocol.FeatureSchedules)
 }
 
 func isStarting(m api.PeerCandidate) bool {

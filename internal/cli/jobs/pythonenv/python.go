@@ -125,7 +125,7 @@ func (s *sender) storeList(ctx context.Context, list string, texts map[string]st
 func (s *sender) survey(ctx context.Context, interpreter, module string, q request) (r report, err error) {
 	q.Node = s.nodeDir
 	q.Require = s.require
-	q.Require.Labels = slices.Concat(s.require.Labels, s.platform, []string{protocol.FeatureEnvironments.Label()})
+	q.Require.Labels = slices.Concat(s.require.Labels, s.platform)
 	argument, _ := json.Marshal(q) // it has only strings and numbers
 	call := pyrun.Call{
 		Interpreter: interpreter, Module: module, Dir: s.dir, Argument: string(argument),

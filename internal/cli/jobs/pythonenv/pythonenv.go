@@ -184,7 +184,7 @@ func (e *Env) Apply(spec *api.JobSpec) error {
 		return nil
 	}
 
-	for _, label := range append([]string{protocol.FeatureEnvironments.Label()}, e.platform...) {
+	for _, label := range e.platform {
 		if !slices.Contains(spec.Require.Labels, label) {
 			spec.Require.Labels = append(slices.Clip(spec.Require.Labels), label)
 		}

@@ -26,7 +26,6 @@ const (
 
 // FailedTask returns the hint for a failed job. It extends the general hint if it finds a likely cause.
 func FailedTask(spec api.JobSpec, st api.JobStatus, general string) string {
-	st = withCause(st)
 	if st.Cause == protocol.CauseOperation {
 		return "that node runs an older release: update meshnode there and restart it; meshnode peer ls shows each node's version"
 	}

@@ -23,7 +23,7 @@ func Submit(ctx context.Context, err error) error {
 		return cause.WithHint(err, "the job was not confirmed, and the node tries to cancel it; some tasks may have run, "+
 			"so check before you run it again: meshnode job ls")
 	case errors.Is(err, api.ErrNoCapableNode):
-		return cause.WithHint(err, NoCapableNode(protocol.LacksOf(err), err.Error()))
+		return cause.WithHint(err, NoCapableNode(protocol.LacksOf(err)))
 	}
 	return err
 }
@@ -37,7 +37,7 @@ func JobError(st api.JobStatus) error {
 	switch st.State {
 	case protocol.StateFailed:
 		err := fmt.Errorf("%s failed\n%s", what, st.Error)
-		if withCause(st).Cause == protocol.CauseDependency {
+		if st.Cause == protocol.CauseDependency {
 			return cause.WithHint(err, "retry the dependency, and then this job with: meshnode job retry "+st.Job.String()+" --after NEW")
 		}
 		if st.RunUntil != nil && st.Finished != nil && !st.Finished.Before(*st.RunUntil) {

@@ -10,7 +10,7 @@ import (
 
 // IsStuck reports whether a job's reason to wait needs someone to act.
 func IsStuck(st api.JobStatus) bool {
-	return withCause(st).Cause == protocol.CauseNoNode
+	return st.Cause == protocol.CauseNoNode
 }
 
 // remedies has the advice for each thing that nodes can lack, in the order in which it is given.
@@ -31,12 +31,8 @@ var remedies = []struct {
 	{protocol.LackWorkRole, "invite a node with the work role: meshnode invite --roles work,store"},
 }
 
-// NoCapableNode returns advice for a job that no node can run. It reads the text that explains why only if
-// lacks is empty, as it is in the answers of earlier releases.
-func NoCapableNode(lacks []protocol.Lack, text string) string {
-	if len(lacks) == 0 {
-		lacks = lacksInText(text)
-	}
+// NoCapableNode returns advice for a job that no node can run.
+func NoCapableNode(lacks []protocol.Lack) string {
 	// A node without the work role is not meant to run jobs, so what a worker lacks is the remedy.
 	isOfLaptop := func(l protocol.Lack) bool { return l == protocol.LackWorkRole }
 	if ofWorkers := slices.DeleteFunc(slices.Clone(lacks), isOfLaptop); len(ofWorkers) > 0 {

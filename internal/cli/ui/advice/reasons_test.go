@@ -16,8 +16,6 @@ func TestIsStuck(t *testing.T) {
 	}{
 		{protocol.CauseNoNode, "any words", true},
 		{protocol.CauseOther, `it waits for job "it is paused"`, false},
-		{"", `no live node can run stage "map"`, true},
-		{"", `stage "map" waits for a node to resume: node a: it is paused`, true},
 		{"", "its tasks are queued", false},
 	} {
 		if got := IsStuck(api.JobStatus{Cause: c.cause, Waiting: c.waiting}); got != c.want {
@@ -48,7 +46,6 @@ func TestCauseOverridesText(t *testing.T) {
 }
 
 func TestNoCapableNode(t *testing.T) {
-	const text = `stage "exec": node a: it has 2 slots, the task needs 4`
 	for _, c := range []struct {
 		lacks []protocol.Lack
 		want  string
@@ -60,9 +57,9 @@ func TestNoCapableNode(t *testing.T) {
 		{[]protocol.Lack{protocol.LackWorkRole}, "invite a node"},
 		{[]protocol.Lack{protocol.LackWorkRole, protocol.LackExec}, "native commands run"},
 		{[]protocol.Lack{protocol.LackOther, protocol.LackWorkRole}, "fix the reason given"},
-		{nil, "ask for less with --cpus"},
+		{[]protocol.Lack{protocol.LackSlots}, "ask for less with --cpus"},
 	} {
-		if got := NoCapableNode(c.lacks, text); !strings.HasPrefix(got, c.want) {
+		if got := NoCapableNode(c.lacks); !strings.HasPrefix(got, c.want) {
 			t.Errorf("%q: got %q, want %q", c.lacks, got, c.want)
 		}
 	}

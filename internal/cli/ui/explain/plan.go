@@ -53,7 +53,7 @@ func Plan(w io.Writer, p api.Plan, known render.Names) error {
 		err = errors.Join(err, render.Table(w, rows))
 	}
 	if p.Unable != "" {
-		fmt.Fprintf(w, "\nno live node can run this job: %s\nhint: %s\n", termtext.Printable(known.Replace(p.Unable)), advice.NoCapableNode(p.Lacks, p.Unable))
+		fmt.Fprintf(w, "\nno live node can run this job: %s\nhint: %s\n", termtext.Printable(known.Replace(p.Unable)), advice.NoCapableNode(p.Lacks))
 	}
 	return err
 }

@@ -20,7 +20,6 @@ import (
 	"github.com/meshnode/meshnode/internal/core/data/replica"
 	"github.com/meshnode/meshnode/internal/core/net/rpc"
 	"github.com/meshnode/meshnode/protocol"
-	"github.com/meshnode/meshnode/scheduler"
 	"github.com/meshnode/meshnode/storage"
 )
 
@@ -50,19 +49,8 @@ func (s *Service) storeFiles(ctx context.Context, write func(storage.Putter) (pr
 }
 
 // StoreFileSet is like StoreBundle for a file set, which r holds as a tar file. It fetches the content
-// that entries name. It fails with api.ErrNoCapableNode if a worker cannot use file sets.
+// that entries name.
 func (s *Service) StoreFileSet(ctx context.Context, r io.Reader) (root protocol.CID, release func(), err error) {
-	s.cluster.Discover(ctx)
-	runsNoCommands := func(n scheduler.Node) bool { return !slices.Contains(n.Has.Kinds, protocol.Exec) }
-	workers := slices.DeleteFunc(s.cluster.Nodes(), runsNoCommands)
-	if len(workers) == 0 { // the job will wait for one of these
-		workers = slices.DeleteFunc(s.cluster.Absent(), runsNoCommands)
-	}
-	for _, n := range workers {
-		if !protocol.ByLabels(n.Has.Labels).Has(protocol.FeatureFileSets) {
-			return "", nil, fmt.Errorf("%w: node %s runs an earlier release", api.ErrNoCapableNode, n.ID)
-		}
-	}
 	var guards []func()
 	unguard := func() {
 		for _, end := range guards {

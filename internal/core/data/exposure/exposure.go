@@ -116,7 +116,7 @@ func (s *Service) Survey(ctx context.Context) api.Exposure {
 		return api.Exposure{}
 	}
 	stores := c.Stores()
-	if len(stores.Portable) == 0 || len(stores.Stationary)+len(stores.Unaware) == 0 {
+	if !stores.HasBothKinds() {
 		return api.Exposure{}
 	}
 
@@ -124,7 +124,7 @@ func (s *Service) Survey(ctx context.Context) api.Exposure {
 	portable := slices.DeleteFunc(slices.Clone(live), func(id peer.ID) bool { return !c.Portable(id) })
 	e := api.Exposure{
 		Members: len(stores.Portable), Portable: len(portable), Stationary: len(live) - len(portable),
-		Ranked: c.Marks().Of(c.ID()).RanksHolders, Outdated: s.names(stores.Unaware),
+		Ranked: c.Marks().Of(c.ID()).RanksHolders,
 	}
 	if e.Stationary == 0 {
 		return e

@@ -234,7 +234,7 @@ func (c *Checker) incomplete(ctx context.Context) (incomplete []api.Lack, absent
 
 // underReplicated returns the absent DAGs that belong on this node and have too few copies.
 func (c *Checker) underReplicated(ctx context.Context, absent []pins.Pin) []api.Lack {
-	members, last := c.cfg.Cluster.Storing(), c.cfg.Cluster.HolderRanking().Portables
+	members, last := c.cfg.Cluster.Storing(), c.cfg.Cluster.HolderRanking()
 	absent = slices.DeleteFunc(absent, func(p pins.Pin) bool {
 		return !slices.Contains(pins.Replicas(p.CID, p.Copies, members, last), c.cfg.Cluster.ID())
 	})

@@ -364,7 +364,7 @@ func (c *Collector) judgeLeases(ctx context.Context, began map[protocol.CID]time
 // only the stationary members together can tell that there is none.
 func (c *Collector) pinsMayBeAway() bool {
 	cluster := c.cfg.Cluster
-	if !cluster.HolderRanking().Portables[cluster.ID()] {
+	if !cluster.HolderRanking()[cluster.ID()] {
 		return false
 	}
 	live := cluster.Storing()

@@ -126,7 +126,7 @@ func (l *Loop) survey(ctx context.Context, surveys []*scheduler.Survey, nodes []
 		survey *scheduler.Survey
 		index  int
 	}
-	self, last := l.cfg.Cluster.ID(), l.cfg.Cluster.HolderRanking().Portables
+	self, last := l.cfg.Cluster.ID(), l.cfg.Cluster.HolderRanking()
 	orders := make([][]peer.ID, len(surveys))
 	var capacities scheduler.Capacities
 	for i, s := range surveys {

@@ -90,7 +90,7 @@ func (s *Service) Find(ctx context.Context, q Query) Holders {
 // Surplus returns the roots whose local copies this node may drop, given the copies that each root needs.
 //
 // A node that is not one of a root's replicas may drop its copy once enough nodes confirm that they have it;
-// see scheduler.HolderRanking.MayDrop.
+// see scheduler.Portables.MayDrop.
 func (s *Service) Surplus(ctx context.Context, copies map[protocol.CID]int) map[protocol.CID]bool {
 	type group struct{ bucket, copies int }
 	groups := map[group][]protocol.CID{}
@@ -101,11 +101,11 @@ func (s *Service) Surplus(ctx context.Context, copies map[protocol.CID]int) map[
 	surplus, live := map[protocol.CID]bool{}, s.cluster.Storing()
 	self, ranking := s.cluster.ID(), s.cluster.HolderRanking()
 	for g, roots := range groups {
-		replicas := pins.Replicas(roots[0], g.copies, live, ranking.Portables)
+		replicas := pins.Replicas(roots[0], g.copies, live, ranking)
 		if len(replicas) == 0 || slices.Contains(replicas, self) {
 			continue
 		}
-		if ranking.Portables[replicas[len(replicas)-1]] { // the copies stay on whichever portable nodes have them
+		if ranking[replicas[len(replicas)-1]] { // the copies stay on whichever portable nodes have them
 			replicas = s.cluster.Others(live)
 		}
 		roots = slices.DeleteFunc(roots, func(root protocol.CID) bool {

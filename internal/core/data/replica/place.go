@@ -124,43 +124,21 @@ func (s *Service) Replicate(ctx context.Context, p Placement) (scheduler.Placed,
 	if len(p.Leases) > 0 {
 		return s.replicatePieces(ctx, p)
 	}
-	storing := s.storingFor(ctx, p.Job)
+	storing := s.cluster.Storing()
 	if !p.Ranked || p.Copies >= len(storing) {
 		return s.replicateOn(ctx, p, storing)
 	}
 	first := p
 	first.subset = true
-	order := s.cluster.HolderRanking().Portables.LastKeeping(scheduler.Rank(p.Key, storing), p.Keep)
+	order := s.cluster.HolderRanking().LastKeeping(scheduler.Rank(p.Key, storing), p.Keep)
 	placed, err := s.replicateOn(ctx, first, order[:p.Copies])
 	if err != nil || placed.Reaches(p.Copies) || len(placed.Lost) == len(p.Roots) {
 		return placed, err
 	}
 	made := placed.Made
-	placed, err = s.replicateOn(ctx, p, s.storingFor(ctx, p.Job))
+	placed, err = s.replicateOn(ctx, p, s.cluster.Storing())
 	placed.Made = append(made, placed.Made...)
 	return placed, err
-}
-
-// storingFor returns the storing nodes for the results of a job, or for other content if job is empty. A node
-// that cannot read the job's manifest never learns that a result is no longer needed, so it counts only
-// if there is no other node.
-func (s *Service) storingFor(ctx context.Context, job protocol.CID) []peer.ID {
-	storing := s.cluster.Storing()
-	if !job.Defined() {
-		return storing
-	}
-	doc, err := s.store.Get(ctx, job)
-	if err != nil {
-		return storing
-	}
-	m, err := s.cluster.Seen.OpenManifest(doc)
-	if err != nil {
-		return storing
-	}
-	if readers := s.cluster.Readers(m, storing); len(readers) > 0 {
-		return readers
-	}
-	return storing
 }
 
 // replicateOn counts only the copies on the given nodes. If no node holds a whole DAG, as with a
@@ -173,7 +151,7 @@ func (s *Service) replicateOn(ctx context.Context, p Placement, nodes []peer.ID)
 	}
 	run := func(begin func(string, []protocol.CID, int, []peer.ID, []peer.ID) *scheduler.Placement) (scheduler.Placed, error) {
 		machine := begin(p.Key, p.Roots, p.Copies, alive, nodes)
-		machine.RankLast(s.cluster.HolderRanking().Portables)
+		machine.RankLast(s.cluster.HolderRanking())
 		machine.Spare(p.Spared, p.Relays)
 		if err := s.cluster.Wire.Drive(ctx, machine, s.Asker(p)); err != nil {
 			return scheduler.Placed{}, err
@@ -239,7 +217,7 @@ func (s *Service) PlacePinned(ctx context.Context, roots []protocol.CID, copies 
 
 // PlaceForPins is like PlacePinned, with the copies and the other options of p.
 func (s *Service) PlaceForPins(ctx context.Context, roots []protocol.CID, p Placement) (int, error) {
-	storing, last := s.cluster.Storing(), s.cluster.HolderRanking().Portables
+	storing, last := s.cluster.Storing(), s.cluster.HolderRanking()
 	byHolders := map[string][]protocol.CID{}
 	for _, c := range roots {
 		key := fmt.Sprint(slices.Sorted(slices.Values(pins.Replicas(c, p.Copies, storing, last))))

@@ -68,8 +68,6 @@ func NewServer(service *Service, ledgers Ledgers, shortage func() *protocol.Shor
 	rpc.Handle(w, inventoryCall, s.inventory)
 	rpc.Handle(w, renewCall, s.renew)
 	rpc.Handle(w, writingCall, s.writing)
-	w.Announce(protocol.FeatureSegments)
-	w.Announce(protocol.FeatureSpace)
 	return s
 }
 

@@ -73,7 +73,7 @@ func (s *Service) PlacePieces(ctx context.Context, pieces storage.Layout, p Plac
 		err := fmt.Errorf("no copy could be made on a stationary node: node %s is online but does not respond", silent[0])
 		return 0, cmp.Or(ctx.Err(), err)
 	}
-	last := s.cluster.HolderRanking().Portables
+	last := s.cluster.HolderRanking()
 	rank := func(c protocol.CID) []peer.ID { return capacities.Rank(pieceKey(c), storing) }
 	batcher := pieceBatcher{self: s.cluster.ID(), rank: rank, portables: last}
 	p.Shallow = false
@@ -91,7 +91,7 @@ func (s *Service) replicatePieces(ctx context.Context, p Placement) (placed sche
 	if p.Stays || p.among != nil {
 		order = holdersFirst(order, p.Keep)
 	}
-	order = s.cluster.HolderRanking().Portables.LastKeeping(order, p.Keep)
+	order = s.cluster.HolderRanking().LastKeeping(order, p.Keep)
 	if self := s.cluster.ID(); p.SelfLast && slices.Contains(order, self) {
 		order = append(s.cluster.Others(order), self)
 	}
@@ -144,7 +144,7 @@ func (s *Service) FindSegments(ctx context.Context, root protocol.CID, copies in
 
 // OnlyPortable reports whether something has only portable holders, although a stationary storing node is live.
 func (s *Service) OnlyPortable(holders []peer.ID) bool {
-	portables := s.cluster.HolderRanking().Portables
+	portables := s.cluster.HolderRanking()
 	if len(holders) == 0 || len(portables.Stationary(holders)) > 0 {
 		return false
 	}

@@ -105,9 +105,6 @@ func (c *Client) end(ctx context.Context, f protocol.Fact) error {
 	if f, err = adaptToService(f, &s); err != nil {
 		return err
 	}
-	if err := c.checkAllObey(ctx, s.Submitter); err != nil {
-		return err
-	}
 	f.At = c.cluster.Clock.Local()
 	f.CutOff = f.Kind == protocol.Cancelled && c.cluster.CutOff()
 	signed, err := c.cluster.Seen.SignFact(f, c.cluster.Key())
@@ -118,7 +115,7 @@ func (c *Client) end(ctx context.Context, f protocol.Fact) error {
 	for i, id := range s.Stewards {
 		a, err := rpc.Ask(ctx, c.cluster.Wire, id, protocol.CancelCall, &protocol.Cancel{Job: f.Job, Fact: signed}, rpc.CallWait)
 		if err != nil && i == 0 && f.Run != nil { // it would learn of the fact from the others, and might ignore it
-			return fmt.Errorf("the job's coordinator did not cancel the task, and may run an earlier release: %w", err)
+			return fmt.Errorf("the job's coordinator did not cancel the task: %w", err)
 		}
 		if err != nil {
 			last = err

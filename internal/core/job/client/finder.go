@@ -36,8 +36,6 @@ func (f *finder) coordinators(region string, job protocol.CID) []peer.ID {
 func (f *finder) coordinatorsOf(s protocol.JobState) []peer.ID {
 	ranked := f.coordinators(s.Region, s.Job)
 	switch {
-	case len(s.Outdated) > 0: // the ranking here includes those
-		return slices.Clone(s.Stewards)
 	case f.leads(&s):
 		return []peer.ID{s.Submitter}
 	case !s.Early || !slices.Contains(f.cluster.Alive(), s.Submitter):

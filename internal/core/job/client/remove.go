@@ -6,8 +6,6 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/libp2p/go-libp2p/core/peer"
-
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/core/net/cluster"
 	"github.com/meshnode/meshnode/internal/core/net/rpc"
@@ -32,9 +30,6 @@ func (c *Client) Remove(ctx context.Context, job protocol.CID) (api.RemovedJob, 
 		return api.RemovedJob{}, fmt.Errorf("%w: job %s has failed here, but this node reaches no stationary one, where the job may "+
 			"still succeed; remove it once they have met", api.ErrNotFinished, job)
 	}
-	if err := c.checkAllObey(ctx, s.Submitter); err != nil {
-		return api.RemovedJob{}, err
-	}
 	fact := protocol.Fact{Job: job, Kind: protocol.Removed, At: c.cluster.Clock.Local(), Text: "removed on node " + c.cluster.Name()}
 	signed, err := c.cluster.Seen.SignFact(fact, c.cluster.Key())
 	if err != nil {
@@ -54,17 +49,9 @@ func (c *Client) Remove(ctx context.Context, job protocol.CID) (api.RemovedJob, 
 		if err := ctx.Err(); err != nil {
 			return api.RemovedJob{}, err
 		}
-		return api.RemovedJob{}, fmt.Errorf("no node that has job %s confirmed its removal: update them if they run an older release, and try again", job)
+		return api.RemovedJob{}, fmt.Errorf("no node that has job %s confirmed its removal; try again", job)
 	}
 	return api.RemovedJob{Job: job, Name: s.Name, Unconfirmed: len(to) - len(answers) + len(c.offline())}, nil
 }
 
 func (c *Client) isAdmin() bool { return c.cluster.HasRole(c.cluster.ID(), protocol.RoleAdmin) }
-
-// checkAllObey fails with api.ErrOldMembers if only some members would obey this node about a submitter's job.
-func (c *Client) checkAllObey(ctx context.Context, submitter peer.ID) error {
-	if c.isAdmin() {
-		return nil
-	}
-	return c.cluster.CheckActingFor(ctx, submitter)
-}

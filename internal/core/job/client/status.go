@@ -323,7 +323,7 @@ func statusOf(s protocol.JobState) api.JobStatus {
 		Items: s.Items, ItemsDone: s.ItemsDone, Uncommitted: s.Uncommitted, CommitError: s.CommitError,
 		Place: s.Place, Nodes: s.Nodes, RunTime: s.RunTime, PeakMemory: s.PeakMemory, CPUTime: s.CPUTime,
 		Cause: s.Cause, ExitStatus: s.ExitStatus, Ranks: s.Ranks,
-		Schedule: s.Schedule, Lapses: optional(s.Lapses), Outdated: s.Outdated,
+		Schedule: s.Schedule, Lapses: optional(s.Lapses),
 		Silent: silentRunsOf(s), TakenOver: s.TakenOver, Rivals: s.Rivals, Reopened: s.Reopened, Preempted: s.Preempted,
 		Service: serviceStatusOf(s.Service), Preparing: s.Preparing, PreemptedBy: s.PreemptedBy, Progress: s.Progress,
 		Started: optional(s.Started), Finished: optional(s.Finished), RunUntil: optional(s.RunUntil),

@@ -95,7 +95,7 @@ func (cm *committer) commit(ctx context.Context, doc []byte, inputCopies int) (c
 		return 0, err
 	}
 	// The submitter has already asked the nodes that rank before this one, without success.
-	ranked := cm.Cluster.PortableCoordinators().Last(scheduler.Rank(string(id), cm.Cluster.Readers(m, cm.Cluster.Storing())))
+	ranked := cm.Cluster.PortableCoordinators().Last(scheduler.Rank(string(id), cm.Cluster.Storing()))
 	silent := slices.Clone(ranked[:max(0, slices.Index(ranked, cm.id))])
 	silent = append(silent, cm.Cluster.Discover(ctx, silent...)...)
 	submitterHasChecked := m.Policy.WaitForNode || m.Early // it may know other absent nodes
@@ -107,7 +107,7 @@ func (cm *committer) commit(ctx context.Context, doc []byte, inputCopies int) (c
 
 	c := &commit{deps: cm.deps, job: id, doc: doc, until: m.InputsUntil(m.Created), inputCopies: inputCopies, silent: silent}
 	c.inline, c.small = cm.Replicas.Inline(ctx, append(m.Bundle(), id))
-	if c.small && cm.Cluster.AllHave(protocol.FeatureSmallJobs, cm.Cluster.Storing()) {
+	if c.small {
 		copies, err = cm.commitInRound(ctx, m, c)
 	} else {
 		copies, err = cm.commitInSteps(ctx, m, c)
@@ -136,8 +136,8 @@ func (cm *committer) commitInSteps(ctx context.Context, m *protocol.Manifest, c 
 	} else if len(c.doc) <= protocol.MaxSent {
 		c.inline = protocol.Sent{{CID: c.job, Data: c.doc}}
 	}
-	machine := begin(c.job, m.Bundle(), m.Copies, cm.id, cm.Cluster.Alive(), cm.Cluster.Readers(m, cm.Cluster.Storing()))
-	machine.RankLast(cm.Cluster.HolderRanking().Portables)
+	machine := begin(c.job, m.Bundle(), m.Copies, cm.id, cm.Cluster.Alive(), cm.Cluster.Storing())
+	machine.RankLast(cm.Cluster.HolderRanking())
 	machine.Doubt(c.silent)
 	if err := cm.Cluster.Wire.Drive(ctx, machine, c.ask); err != nil {
 		return 0, err

@@ -19,8 +19,8 @@ import (
 // The round of a job that is committed already spreads the facts that it has, so that a submitter may repeat it any
 // number of times. The job may be running elsewhere then, so only the node that has signed its commit begins it.
 func (cm *committer) commitInRound(ctx context.Context, m *protocol.Manifest, c *commit) (copies int, err error) {
-	round := scheduler.NewCommitRound(c.job, m.Copies, cm.id, cm.Cluster.Readers(m, cm.Cluster.Storing()))
-	round.RankLast(cm.Cluster.HolderRanking().Portables)
+	round := scheduler.NewCommitRound(c.job, m.Copies, cm.id, cm.Cluster.Storing())
+	round.RankLast(cm.Cluster.HolderRanking())
 	round.Doubt(c.silent)
 
 	q := &protocol.CommitSmall{Job: c.job, Sent: c.inline}

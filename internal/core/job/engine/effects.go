@@ -136,13 +136,13 @@ func (l *loop) settle(e scheduler.Settle) {
 	parts, receipts := j.plan.Results(e.Parts)
 	last, more := j.plan.Results(e.Last)
 	maps.Copy(receipts, more)
-	storing := l.Cluster.Readers(j.plan.Manifest, l.Cluster.Storing())
+	storing := l.Cluster.Storing()
 	if !j.yielded && len(storing) > 1 && j.plan.IsReadFirst(l.id) {
 		l.settleAfterReader(j, e, slices.Concat(parts, last))
 		return
 	}
 	s := scheduler.NewSettlement(e.Job, parts, last, j.plan.Manifest.Copies, l.Cluster.Alive(), storing)
-	s.RankLast(l.Cluster.HolderRanking().Portables)
+	s.RankLast(l.Cluster.HolderRanking())
 	s.TakeTurns(j.plan.Turns(e.Parts))
 	s.SetPartSize(j.plan.ResultSize() / int64(len(e.Parts)))
 	l.background(func(ctx context.Context) func(time.Time) {

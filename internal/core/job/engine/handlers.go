@@ -60,8 +60,6 @@ func (e *Engine) register(w *rpc.Wire) {
 		return &protocol.PlainAnswer{Answerer: e.Replicas.Room()}, err
 	})
 	rpc.Handle(w, protocol.HandJobsCall, e.acceptJobs)
-	w.Announce(protocol.FeatureEarlyJobs)
-	w.Announce(protocol.FeatureCoordinated)
 	rpc.Handle(w, protocol.RunsCall, e.runs)
 	rpc.Handle(w, protocol.ExplainCall, e.explain)
 	rpc.Handle(w, protocol.CancelCall, e.cancel)

@@ -80,14 +80,11 @@ func (r *fakeRepair) Forget(job protocol.CID)       { r.groups.Delete(job) }
 
 func startMesh(t *testing.T, nodes int) *testMesh { return startMeshWithWindow(t, nodes, 0) }
 
-// startMeshWithWindow starts nodes that park jobs, unless the window is 0.
+// startMeshWithWindow starts nodes that park the jobs beyond a window. 0 means the default.
 func startMeshWithWindow(t *testing.T, nodes, window int) *testMesh {
 	tm := &testMesh{nodes: make([]*testNode, nodes), window: window}
 	has := protocol.Needs{Kinds: []protocol.ProgramKind{protocol.Func}, Funcs: []string{"emit@1", "hang@1", "nothing@1", "upper@1", "word@1"}, Cores: 1, Memory: 1 << 30}
 	has.Labels = []string{protocol.LabelRanks, protocol.LabelRankNetwork}
-	if window > 0 {
-		has.Labels = append(has.Labels, protocol.FeatureCalls.Label(), protocol.FeatureBacklog.Label())
-	}
 	tm.Mesh = clustertest.New(t, clustertest.Config{Members: nodes, Capabilities: has, Setup: func(m *clustertest.Member) {
 		if m.Index < nodes {
 			tm.nodes[m.Index] = newTestNode(t, tm, m)

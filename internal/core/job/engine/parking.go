@@ -38,14 +38,11 @@ const (
 // parking drives the node's backlog.Backlog: it loads the jobs whose turn has come, and moves those that wait to the
 // disk. The loop owns it.
 //
-// A job is parked only while no node works on it, all of its records are on disk, and all of its coordinators have
-// protocol.FeatureBacklog. Loading it again is then like a restart of its coordinator, but without the takeover if
-// isSettled.
+// A job is parked only while no node works on it, and all of its records are on disk. Loading it again is then like
+// a restart of its coordinator, but without the takeover if isSettled.
 //
 // A message about a parked job loads it, but a status or a list only reads the disk. Its leader also loads it
-// at its deadline, when a dependency ends, and when a new worker needs the key of its variables. If a node
-// without protocol.FeatureBacklog joins, a job that is already parked reaches it only when the job is next
-// loaded.
+// at its deadline, when a dependency ends, and when a new worker needs the key of its variables.
 type parking struct {
 	*deps
 	*backlog.Backlog
@@ -287,20 +284,15 @@ func (p *parking) loadClaimed(id protocol.CID) {
 // parkIdle parks the loaded jobs that may be.
 func (p *parking) parkIdle(now time.Time) {
 	l := p.loop
-	canPark, holdsTasks := map[peer.ID]bool{}, map[protocol.CID]bool{}
-	for i := range l.members.nodes {
-		n := &l.members.nodes[i]
-		canPark[n.ID] = protocol.ByLabels(n.Has.Labels).Has(protocol.FeatureBacklog)
-	}
+	holdsTasks := map[protocol.CID]bool{}
 	for _, c := range l.worker.Claims(now) {
 		holdsTasks[c.Job] = true
 	}
-	cannotPark := func(id peer.ID) bool { return !canPark[id] }
 
 	var entries []catalog.Entry
 	var places []backlog.Place
 	for id, j := range l.open.byID {
-		if !p.onlyWaits(now, j) || holdsTasks[id] || slices.ContainsFunc(j.coordinator.Stewards(), cannotPark) {
+		if !p.onlyWaits(now, j) || holdsTasks[id] {
 			continue
 		}
 		_, obstacle := j.coordinator.Parking().Need(now)

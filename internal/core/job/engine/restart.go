@@ -13,8 +13,7 @@ import (
 type LocalRun struct {
 	scheduler.Started
 	Manifest *protocol.Manifest
-	Handover *handover.Run    // nil unless it is a script
-	Nodes    []scheduler.Node // that may coordinate its job
+	Handover *handover.Run // nil unless it is a script
 }
 
 // Restarts is the way to the worker during a restart of the node.
@@ -43,7 +42,7 @@ func (r Restarts) Running(ctx context.Context) (runs []LocalRun, err error) {
 	err = r.do(ctx, func(time.Time) {
 		for _, started := range r.worker().Running() {
 			if j := r.loop.jobs[started.Job]; j != nil {
-				run := LocalRun{Started: started, Manifest: j.plan.Manifest, Nodes: r.loop.members.candidates(j)}
+				run := LocalRun{Started: started, Manifest: j.plan.Manifest}
 				if t := r.loop.spans.running[jobTask{run.Job, run.Task}]; t != nil {
 					run.Handover = t.handover
 				}

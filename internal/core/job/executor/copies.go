@@ -74,7 +74,7 @@ func (x *Executor) planCopies(o *Outcome, receipt protocol.SignedReceipt) (befor
 // targets returns the nodes to ask for copies. Only the stationary ones take turns, as in the job's settlement.
 func (x *Executor) targets(plan scheduler.Copies, m *protocol.Manifest) []peer.ID {
 	home := x.Cluster.Home(m)
-	storing, portables := x.Cluster.Readers(m, x.Cluster.StoringIn(home)), x.Cluster.PortableHolders(home)
+	storing, portables := x.Cluster.StoringIn(home), x.Cluster.PortableHolders(home)
 	portable := slices.DeleteFunc(slices.Clone(storing), func(id peer.ID) bool { return !portables[id] })
 	return slices.Concat(plan.Targets(x.id, portables.Stationary(storing)), plan.Targets(x.id, portable))
 }

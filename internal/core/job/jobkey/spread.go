@@ -95,10 +95,10 @@ func withLive(nodes, more []scheduler.Node) []scheduler.Node {
 	return all
 }
 
-// isHolder reports whether a node is known to have a job's key, and can pass it on.
+// isHolder reports whether a node is known to have a job's key.
 func (s *Service) isHolder(j Job, n *scheduler.Node) bool {
 	if secret.IsSealedTo(j.Manifest, n.ID) {
-		return n.ID == j.Manifest.Submitter || passesKeys(n)
+		return true
 	}
 	e, _ := s.known.get(j.ID, n.ID)
 	return e.hasKey

@@ -19,21 +19,9 @@ import (
 // connection.
 const maxProbed = 64
 
-// MayFollow reports whether a new job may use other workers than its first ones. The nodes of an at-most-once job are
-// fixed anyway, and a rank of an earlier release refuses a leader that is not a first recipient.
-func MayFollow(m *protocol.Manifest, first []scheduler.Node) bool {
-	isEarlier := func(n scheduler.Node) bool { return !passesKeys(&n) }
-	hasEarlierRank := m.Ranks.Nodes > 0 && slices.ContainsFunc(first, isEarlier)
-	return !m.Policy.Once && !hasEarlierRank
-}
-
 // MayBorrow reports whether the workers of other regions can run a job by themselves.
 func MayBorrow(m *protocol.Manifest) bool {
 	return m.Ranks.Nodes == 0 && !m.Policy.Once && !m.Policy.Verifies()
-}
-
-func passesKeys(n *scheduler.Node) bool {
-	return protocol.ByLabels(n.Has.Labels).Has(protocol.FeatureJobKeys)
 }
 
 // isWorker reports whether a node meets the requirements of a job with secrets, and can or could decrypt them. It

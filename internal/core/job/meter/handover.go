@@ -122,7 +122,7 @@ func (r *Reporter) sendOwn(ctx context.Context, isFinal bool) error {
 		}
 	}
 
-	err = r.spread(ctx, r.Cluster.ID(), func(to peer.ID) error {
+	err = r.spread(r.Cluster.ID(), func(to peer.ID) error {
 		days := r.Meter.days()
 		if sent, hasCopy := r.sent[to]; hasCopy {
 			days = r.Meter.editedAfter(sent, days)
@@ -146,14 +146,14 @@ func (r *Reporter) passOn(ctx context.Context, id peer.ID) error {
 	if !ok {
 		return nil
 	}
-	return r.spread(ctx, id, func(to peer.ID) error { return r.send(ctx, to, id, record, record.days(), s) })
+	return r.spread(id, func(to peer.ID) error { return r.send(ctx, to, id, record, record.days(), s) })
 }
 
 // spread calls send with the nodes that should keep a node's record, until it has succeeded wantedCopies times. It fails
 // if it never has.
-func (r *Reporter) spread(ctx context.Context, id peer.ID, send func(to peer.ID) error) error {
+func (r *Reporter) spread(id peer.ID, send func(to peer.ID) error) error {
 	made, failure := 0, errNoStorage
-	for _, to := range r.holders(ctx, id) {
+	for _, to := range r.holders(id) {
 		if err := send(to); err != nil {
 			failure = err
 			continue
@@ -170,11 +170,8 @@ func (r *Reporter) spread(ctx context.Context, id peer.ID, send func(to peer.ID)
 
 // holders returns the other live nodes that can keep a node's record. Each record ranks them in its own stable order,
 // with the portable nodes last.
-func (r *Reporter) holders(ctx context.Context, id peer.ID) []peer.ID {
-	r.Cluster.Discover(ctx) // only its labels tell a member's level
-	ids := slices.DeleteFunc(r.Cluster.Others(r.Cluster.Storing()), func(other peer.ID) bool {
-		return other == id || !r.Cluster.AllHave(protocol.FeatureKeptHours, []peer.ID{other})
-	})
+func (r *Reporter) holders(id peer.ID) []peer.ID {
+	ids := slices.DeleteFunc(r.Cluster.Others(r.Cluster.Storing()), func(other peer.ID) bool { return other == id })
 	rank := func(holder peer.ID) []byte {
 		sum := sha256.Sum256([]byte(id + holder))
 		if r.Cluster.Portable(holder) {

@@ -145,8 +145,6 @@ func (r *Reporter) workers(since time.Time, peers []api.Peer, members []api.Admi
 	}
 	for _, p := range peers {
 		switch {
-		case p.Live() && len(p.Capabilities) > 0 && !protocol.ByLabels(p.Capabilities).Has(protocol.FeaturePeople):
-			absent[p.ID] = "runs an earlier release"
 		case p.Live():
 			absent[p.ID] = ""
 		case absent[p.ID] == "":

@@ -66,10 +66,9 @@ func (r *Reporter) latestCopies(ctx context.Context, since time.Time, peers []ap
 	var mu sync.Mutex
 	latest := map[peer.ID]*copied{}
 	fanout.Each(maxAsked, peers, func(_ int, p api.Peer) {
-		isOlder := len(p.Capabilities) > 0 && !protocol.ByLabels(p.Capabilities).Has(protocol.FeatureKeptHours)
 		roles := r.Cluster.PastRoles(p.ID)
 		mayStore := len(roles) == 0 || slices.Contains(roles, protocol.RoleStore)
-		if !p.Live() || isOlder || !mayStore {
+		if !p.Live() || !mayStore {
 			return
 		}
 

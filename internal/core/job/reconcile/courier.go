@@ -23,20 +23,10 @@ const (
 
 // courier brings jobs to one peer.
 type courier struct {
-	cfg         *Config
-	peer        peer.ID
-	isCataloged bool  // the peer has protocol.FeatureBacklog, as of the last call of hasCatalog
-	isLeaving   bool  // this node will not be there to announce its loaded jobs
-	full        error // the peer's refusal for lack of space, during the last call of deliver
-}
-
-// hasCatalog finds out whether the peer has protocol.FeatureBacklog.
-func (c *courier) hasCatalog(ctx context.Context) bool {
-	if !c.isCataloged {
-		c.cfg.Cluster.Discover(ctx)
-		c.isCataloged = c.cfg.Cluster.AllHave(protocol.FeatureBacklog, []peer.ID{c.peer})
-	}
-	return c.isCataloged
+	cfg       *Config
+	peer      peer.ID
+	isLeaving bool  // this node will not be there to announce its loaded jobs
+	full      error // the peer's refusal for lack of space, during the last call of deliver
 }
 
 func (c *courier) askSums(ctx context.Context, buckets []protocol.JobBucket) ([]protocol.JobSum, error) {
@@ -117,31 +107,24 @@ func (c *courier) compare(ctx context.Context, rows []catalog.Row) (different, u
 	if err != nil || a.Compared == nil {
 		return nil, nil, err
 	}
-
-	different = among(rows, a.Compared.Different)
-	if !c.isCataloged { // an earlier release says so of every open job that it knows
-		different = slices.DeleteFunc(different, func(r catalog.Row) bool { return r.Phase == protocol.PhaseOpen })
-	}
-	return different, among(rows, a.Compared.Unknown), nil
+	return among(rows, a.Compared.Different), among(rows, a.Compared.Unknown), nil
 }
 
 // resolve hands over a few jobs on which the peer differs, and returns those for which that does not suffice. Either the
 // peer is full, or it knows more or the ledger is long, in which case resolve starts an exchange.
 func (c *courier) resolve(ctx context.Context, rows []catalog.Row) (disputed []catalog.Row, err error) {
-	if c.isCataloged {
-		if err := c.handOver(ctx, rows); err != nil {
-			return nil, err
-		}
-		different, unknown, err := c.compare(ctx, rows)
-		if err != nil {
-			return nil, err
-		}
-		if c.full != nil { // it may still know of ends
-			disputed, unknown = unknown, nil
-		}
-		rows = slices.Concat(different, unknown)
+	if err := c.handOver(ctx, rows); err != nil {
+		return nil, err
+	}
+	different, unknown, err := c.compare(ctx, rows)
+	if err != nil {
+		return nil, err
+	}
+	if c.full != nil { // it may still know of ends
+		disputed, unknown = unknown, nil
 	}
 
+	rows = slices.Concat(different, unknown)
 	for _, r := range rows {
 		c.cfg.Jobs.Exchange(ctx, r.Job, c.peer)
 	}

@@ -114,7 +114,6 @@ func (d *departure) deliverTo(ctx context.Context, id peer.ID, rows []catalog.Ro
 	c := &courier{cfg: d.cfg, peer: id, isLeaving: true}
 	for try := 0; try < leaveTries && len(rows) > 0 && d.failed[id] == nil; try++ {
 		lifetime.Sleep(ctx, exchangeRest*time.Duration(try))
-		c.hasCatalog(ctx)
 		_, disputed, err := c.deliver(ctx, slices.Clone(rows))
 		if err != nil {
 			d.failed[id] = err

@@ -121,25 +121,17 @@ func (p *partner) due(now time.Time, sums map[protocol.JobBucket]catalog.Sums) (
 	return due
 }
 
-// differences returns the exclusive or of both nodes' sums for some buckets. A peer of an earlier release has no sums,
-// and seems to lack whatever it has not agreed on.
+// differences returns the exclusive or of both nodes' sums for some buckets.
 func (p *partner) differences(
 	ctx context.Context, due []protocol.JobBucket, sums map[protocol.JobBucket]catalog.Sums,
 ) (map[protocol.JobBucket]protocol.JobSum, error) {
 	differences := map[protocol.JobBucket]protocol.JobSum{}
-	hasCatalog := p.hasCatalog(ctx)
 	for some := range slices.Chunk(due, protocol.MaxJobBuckets) {
-		theirs := make([]protocol.JobSum, len(some))
-		if hasCatalog {
-			var err error
-			if theirs, err = p.askSums(ctx, some); err != nil {
-				return nil, err
-			}
+		theirs, err := p.askSums(ctx, some)
+		if err != nil {
+			return nil, err
 		}
 		for i, b := range some {
-			if !hasCatalog {
-				theirs[i] = p.buckets[b].agreed.Shared
-			}
 			difference := sums[b].ByPeer[p.peer].Shared
 			subtle.XORBytes(difference[:], difference[:], theirs[i][:])
 			differences[b] = difference
@@ -161,7 +153,7 @@ func (p *partner) choose(
 			c.agreed.Shared = own.Shared
 		}
 
-		isWorthListing := hasLasted || c.agreed.Extra != own.Extra || !p.isCataloged
+		isWorthListing := hasLasted || c.agreed.Extra != own.Extra
 		switch {
 		case c.agreed == own:
 			p.noteChecked(c)
@@ -197,8 +189,7 @@ func (p *partner) list(
 		err := p.cfg.Catalog.EachIn(b, func(r *catalog.Row) error {
 			holders := p.members.Holders(r)
 			isKnown := sharesAll && slices.Contains(holders, p.members.Self)
-			isUnderstood := p.isCataloged || r.Phase != protocol.PhaseOpen
-			if slices.Contains(holders, p.peer) && !isKnown && isUnderstood {
+			if slices.Contains(holders, p.peer) && !isKnown {
 				rows = append(rows, *r)
 			}
 			return ctx.Err()
@@ -222,7 +213,7 @@ func (p *partner) list(
 			continue
 		}
 		c.agreed, c.disputes = sums[b].ByPeer[p.peer], 0
-		if !hasDiffered[b] && p.isCataloged {
+		if !hasDiffered[b] {
 			c.harmless = differences[b]
 		}
 	}

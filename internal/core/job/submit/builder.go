@@ -110,10 +110,7 @@ func (b *builder) build(ctx context.Context) (m *protocol.Manifest, doc []byte, 
 		return nil, nil, fmt.Errorf("%w: results can be reused only if the job's commands and functions are deterministic; "+
 			"if they are, use the mode strict (--mode strict)", api.ErrInput)
 	}
-	if m.Policy.Preemptible { // a worker of an earlier release would never give way
-		m.Require.Labels = slices.Concat(m.Require.Labels, []string{protocol.FeaturePreemption.Label()})
-	}
-	if err := cmp.Or(applySchedule(m), b.Cluster.CheckReaders(ctx, m)); err != nil {
+	if err := applySchedule(m); err != nil {
 		return nil, nil, err
 	}
 	data, err := b.storeData(ctx)
@@ -135,12 +132,6 @@ func (b *builder) build(ctx context.Context) (m *protocol.Manifest, doc []byte, 
 	}
 	if err := b.attachImage(ctx, m); err != nil {
 		return nil, nil, err
-	}
-	if m.NeedsResidents() { // in the manifest, so that coordinators of earlier releases apply it too
-		m.Require.Labels = slices.Concat(m.Require.Labels, []string{protocol.FeatureResident.Label()})
-	}
-	if b.needsFileSets() {
-		m.Require.Labels = slices.Concat(m.Require.Labels, []string{protocol.FeatureFileSets.Label()})
 	}
 	if err := b.bind(ctx, b.hold, m, secrets); err != nil {
 		return nil, nil, err
@@ -255,19 +246,6 @@ func (b *builder) storeFiles(ctx context.Context) error {
 		b.files = append(b.files, protocol.File{Name: protocol.FileSetName, CID: set})
 	}
 	return nil
-}
-
-// needsFileSets reports whether the job must avoid the workers of earlier releases. Those give a script none
-// of the files of the jobs before it, so they get such a job only if the mesh has no others.
-func (b *builder) needsFileSets() bool {
-	isCurrent := func(n scheduler.Node) bool {
-		return slices.Contains(n.Has.Kinds, protocol.Exec) && protocol.ByLabels(n.Has.Labels).Has(protocol.FeatureFileSets)
-	}
-	if b.spec.FileSet.Defined() {
-		return true
-	}
-	followsJobs := b.spec.Kind().Traits().Scripts && len(b.spec.After) > 0
-	return followsJobs && slices.ContainsFunc(b.Cluster.Nodes(), isCurrent)
 }
 
 // StoreFile stores a regular file that is to appear in a program's directory under the given name.

@@ -25,9 +25,6 @@ func (s *Service) Resubmit(ctx context.Context, m protocol.Manifest) (protocol.C
 	if m.Schedule.Begin.Before(s.Cluster.Clock.Now()) {
 		m.Schedule = protocol.Schedule{}
 	}
-	if err := s.Cluster.CheckReaders(ctx, &m); err != nil {
-		return "", err
-	}
 	if err := FindMounts(ctx, s.Stat, m.Require.Mounts); err != nil {
 		return "", err
 	}

@@ -2,7 +2,6 @@ package submit
 
 import (
 	"fmt"
-	"slices"
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/protocol"
@@ -12,9 +11,6 @@ import (
 // applySchedule turns the only script of a repeating job into one task for each run. They share its
 // split, so the job's inputs do not grow with their number.
 func applySchedule(m *protocol.Manifest) (err error) {
-	if !m.Schedule.IsZero() || len(m.Conditions) > 0 { // a node of an earlier release must not steal a task
-		m.Require.Labels = slices.Concat(m.Require.Labels, []string{protocol.FeatureSchedules.Label()})
-	}
 	if !m.Schedule.Repeats() {
 		return nil
 	}

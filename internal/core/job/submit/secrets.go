@@ -112,11 +112,8 @@ func (s *Service) withSubmitters(ctx context.Context, recipients []peer.ID) []pe
 // envelope is replicated with the job's inputs, so the job does not need this node afterward.
 func (s *Service) seal(ctx context.Context, hold *storage.Hold, m *protocol.Manifest, secrets secret.Contents) error {
 	m.Secrets = nil // earlier recipients do not limit the new ones
-	if len(secrets.Env) > 0 && !slices.Contains(m.Require.Labels, protocol.LabelSealedEnv) {
-		m.Require.Labels = slices.Concat(m.Require.Labels, []string{protocol.LabelSealedEnv})
-	}
 	workers, refusal := s.recipients(ctx, m)
-	follows := secrets.MayFollow() && jobkey.MayFollow(m, workers)
+	follows := secrets.MayFollow() && !m.Policy.Once // the nodes of an at-most-once job are fixed
 	if refusal != nil && !follows {
 		return refusal
 	}

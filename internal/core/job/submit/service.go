@@ -64,9 +64,6 @@ func (s *Service) predecessors(ctx context.Context, named []protocol.CID) (all [
 		if err := s.mayUpdate(job, m); err != nil {
 			return nil, err
 		}
-		if err := s.Cluster.CheckActingFor(ctx, m.Submitter); err != nil {
-			return nil, err
-		}
 		all = append(all, job)
 		manifests = append(manifests, m)
 	}

@@ -5,7 +5,6 @@ import (
 	"crypto/rand"
 	"fmt"
 	"runtime"
-	"slices"
 	"strings"
 	"time"
 
@@ -148,12 +147,6 @@ func NewManifest(now time.Time, spec *api.JobSpec, stages []protocol.Stage) *pro
 	}
 	if m.Policy.Priority != 0 { // workers look only at the queue that the manifest names
 		m.Policy.Queue = m.Policy.WithDefaults().Queue
-	}
-	if len(m.Overrides) > 0 { // an earlier worker would give the script the versions that the user has changed
-		m.Require.Labels = slices.Concat(m.Require.Labels, []string{protocol.FeatureOverrides.Label()})
-	}
-	if slices.ContainsFunc(stages, func(s protocol.Stage) bool { return s.Generates }) { // an earlier worker would skip the program
-		m.Require.Labels = slices.Concat(m.Require.Labels, []string{protocol.FeatureCalls.Label()})
 	}
 	applyMounts(m)
 	applyAccess(m)

@@ -224,7 +224,7 @@ func commit(ctx context.Context, c *cluster.Cluster, replicas *replica.Service, 
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	q, candidates := &protocol.Submit{Manifest: doc, Sent: inline, InputCopies: inputCopies}, m.Copies+replica.MaxHoldFailures
-	h := scheduler.NewHedge(1, c.PortableCoordinators().Stewards(protocol.JobID(doc), candidates, c.Readers(m, c.Storing())), candidates)
+	h := scheduler.NewHedge(1, c.PortableCoordinators().Stewards(protocol.JobID(doc), candidates, c.Storing()), candidates)
 	var full atomic.Pointer[fullError] // the refusal of a coordinator that has no room
 	var mayHaveAccepted atomic.Int64   // the coordinators that were asked, and have not refused in that way
 	var pause atomic.Int64             // that a coordinator which is behind has asked for

@@ -123,6 +123,9 @@ func (c *Cluster) Name() string { return c.cfg.Name }
 // Leaving reports whether this node is draining, and so accepts no new work and no new copies.
 func (c *Cluster) Leaving() bool { return c.Draining(c.ID()) }
 
+// ActsFor reports whether a node's requests count as those of a job's submitter.
+func (c *Cluster) ActsFor(actor, submitter peer.ID) bool { return c.People().ActsFor(actor, submitter) }
+
 // HasRole reports whether a member currently has a role.
 func (c *Cluster) HasRole(id peer.ID, role string) bool { return slices.Contains(c.Roles(id), role) }
 

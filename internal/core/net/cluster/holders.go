@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"context"
-	"maps"
 	"slices"
 	"time"
 
@@ -15,68 +14,45 @@ import (
 	"github.com/meshnode/meshnode/scheduler"
 )
 
-// Nodes drop copies on each other's word, so all must rank the holders alike. A region therefore ranks its
-// portable nodes last only once every storing member can, and then for good.
+// Nodes drop copies on each other's word, so all must rank the holders alike. A region therefore records in
+// its marks that its portable nodes rank last, and does so for good.
 
-const (
-	// rollWait is how long a node whose list of members may be incomplete waits for the rest.
-	rollWait = 2 * time.Second
-	// rankingTTL bounds the reuse of a ranking, because roles and offline members are learned without notice.
-	rankingTTL = time.Second
-)
+// rankingTTL bounds the reuse of a ranking, because roles and offline members are learned without notice.
+const rankingTTL = time.Second
 
-// releaseBackoff spaces the lookups of the members' releases. A member's release is learned shortly after
-// its arrival, and without notice.
-var releaseBackoff = backoff.Policy{First: 50 * time.Millisecond, Max: time.Minute}
+// rankingBackoff spaces the attempts of BeginRanking, for the same reason.
+var rankingBackoff = backoff.Policy{First: 50 * time.Millisecond, Max: time.Minute}
 
 // cachedRanking is a result of HolderRanking. It is immutable.
 type cachedRanking struct {
-	ranking scheduler.HolderRanking
+	last    scheduler.Portables
 	changed <-chan struct{}
 	expires time.Time
 }
 
-// HolderRanking returns how this region ranks the holders of data. It ranks all nodes alike until that has
-// begun, and while the region has no stationary storing member. The caller must not change the sets.
-func (c *Cluster) HolderRanking() scheduler.HolderRanking {
+// HolderRanking returns the nodes that rank last as holders of data in this region. There are none until that has
+// begun, and while the region has no stationary storing member. The caller must not change the set.
+func (c *Cluster) HolderRanking() scheduler.Portables {
 	if !c.Marks().Of(c.ID()).RanksHolders {
-		return scheduler.HolderRanking{}
+		return nil
 	}
 	now := time.Now()
-	if last := c.ranking.Load(); last != nil && now.Before(last.expires) && !lifetime.IsClosed(last.changed) {
-		return last.ranking
+	if cached := c.ranking.Load(); cached != nil && now.Before(cached.expires) && !lifetime.IsClosed(cached.changed) {
+		return cached.last
 	}
 
-	changed := c.Changed()
-	stores := c.Stores()
-	ranking := rankingOf(stores, c.Marks().Portables())
-	// A member that has just arrived is unaware only until its release is learned.
-	if len(stores.Unaware) == 0 {
-		c.ranking.Store(&cachedRanking{ranking: ranking, changed: changed, expires: now.Add(rankingTTL)})
+	ranking := &cachedRanking{changed: c.Changed(), expires: now.Add(rankingTTL)}
+	if c.Stores().HasBothKinds() {
+		ranking.last = c.Marks().Portables()
 	}
-	return ranking
-}
-
-func rankingOf(stores Stores, portables scheduler.Portables) scheduler.HolderRanking {
-	if len(stores.Stationary) == 0 || len(stores.Portable) == 0 {
-		return scheduler.HolderRanking{}
-	}
-	ranking := scheduler.HolderRanking{Portables: scheduler.Portables{}}
-	maps.Copy(ranking.Portables, portables)
-	for _, id := range stores.Unaware {
-		if ranking.Unaware == nil {
-			ranking.Unaware = map[peer.ID]bool{}
-		}
-		ranking.Unaware[id] = true
-		ranking.Portables[id] = true
-	}
-	return ranking
+	c.ranking.Store(ranking)
+	return ranking.last
 }
 
 // PortableHolders returns the nodes that rank last as holders in any region. The caller must not change the set.
 func (c *Cluster) PortableHolders(region string) scheduler.Portables {
 	if c.IsLocal(region) {
-		return c.HolderRanking().Portables
+		return c.HolderRanking()
 	}
 	members, _ := c.WatchRegion(region)
 	if slices.ContainsFunc(members, func(m view.Member) bool { return c.Marks().Of(m.ID).RanksHolders }) {
@@ -88,9 +64,10 @@ func (c *Cluster) PortableHolders(region string) scheduler.Portables {
 // Stores sorts the storing members of a region, live or not. Each is in one list.
 type Stores struct {
 	Stationary, Portable []peer.ID
-	// Unaware lists those whose release is not known to rank portable nodes last.
-	Unaware []peer.ID
 }
+
+// HasBothKinds reports whether some members are stationary and some are portable.
+func (s Stores) HasBothKinds() bool { return len(s.Stationary) > 0 && len(s.Portable) > 0 }
 
 // Stores returns the storing members of this region, without those that have drained and left.
 func (c *Cluster) Stores() (s Stores) {
@@ -98,10 +75,8 @@ func (c *Cluster) Stores() (s Stores) {
 	alive := c.Alive()
 	for _, id := range ids {
 		hasLeft := c.Marks().Of(id).Drained && !slices.Contains(alive, id)
-		switch aware, _ := c.readsMarks(id); {
+		switch {
 		case hasLeft || !c.HasRole(id, protocol.RoleStore):
-		case !aware:
-			s.Unaware = append(s.Unaware, id)
 		case c.Portable(id):
 			s.Portable = append(s.Portable, id)
 		default:
@@ -117,23 +92,16 @@ func (c *Cluster) CutOff() bool {
 	if !c.Portable(c.ID()) {
 		return false
 	}
-	stores, alive := c.Stores(), c.Alive()
-	stationary := slices.DeleteFunc(slices.Concat(stores.Stationary, stores.Unaware), c.Portable)
+	stationary, alive := c.Stores().Stationary, c.Alive()
 	isAlive := func(id peer.ID) bool { return slices.Contains(alive, id) }
 	return len(stationary) > 0 && !slices.ContainsFunc(stationary, isAlive)
 }
 
-// BeginRanking waits until the region has both portable and stationary storing members, and none that is
-// unaware. It then records that portable nodes rank last as holders. It also returns once another member has
-// recorded that, or ctx is done.
-//
-// Offline members count too. For example, one that this node has never met is not known to read marks, and so
-// holds the ranking back. A member that has drained and left does not count.
+// BeginRanking waits until the region has both portable and stationary storing members, online or not. It then
+// records that portable nodes rank last as holders. It also returns once another member has recorded that, or ctx
+// is done.
 func (c *Cluster) BeginRanking(ctx context.Context) {
-	if !c.awaitRoll(ctx) {
-		return
-	}
-	for delay := releaseBackoff.First; ctx.Err() == nil; delay = releaseBackoff.Next(delay) {
+	for delay := rankingBackoff.First; ctx.Err() == nil; delay = rankingBackoff.Next(delay) {
 		changed := c.Changed()
 		if c.Marks().Of(c.ID()).RanksHolders {
 			return
@@ -141,7 +109,7 @@ func (c *Cluster) BeginRanking(ctx context.Context) {
 		if len(c.Marks().Portables()) == 0 {
 			lifetime.Await(ctx, changed)
 		} else {
-			c.rankIfAllAware()
+			c.rankIfMixed()
 			lifetime.Rest(ctx, delay, changed)
 		}
 		if lifetime.IsClosed(changed) {
@@ -150,22 +118,10 @@ func (c *Cluster) BeginRanking(ctx context.Context) {
 	}
 }
 
-// awaitRoll waits until this node can be taken to know all members. It returns false if ctx is done first.
-func (c *Cluster) awaitRoll(ctx context.Context) bool {
-	if _, known := c.Roll(); known {
-		return true
-	}
-	if !lifetime.Await(ctx, c.Ready()) {
-		return false
-	}
-	return lifetime.Sleep(ctx, rollWait)
-}
-
-// rankIfAllAware records the start of the ranking if the members allow that. It has no effect while this node
+// rankIfMixed records the start of the ranking if the members allow that. It has no effect while this node
 // cannot sign a new mark.
-func (c *Cluster) rankIfAllAware() {
-	s := c.Stores()
-	if len(s.Stationary) == 0 || len(s.Portable) == 0 || len(s.Unaware) > 0 {
+func (c *Cluster) rankIfMixed() {
+	if !c.Stores().HasBothKinds() {
 		return
 	}
 	c.Marks().RankHolders()

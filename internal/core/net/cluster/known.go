@@ -39,10 +39,6 @@ type known struct {
 type knownEntry struct {
 	ID  peer.ID        `cbor:"1,keyasint"`
 	Has protocol.Needs `cbor:"2,keyasint"`
-	// Segments means that the member's release can keep segments.
-	Segments bool `cbor:"3,keyasint,omitempty"`
-	// Marks means that it knows of portable nodes.
-	Marks bool `cbor:"4,keyasint,omitempty"`
 }
 
 func (k *known) get(id peer.ID) (knownEntry, bool) {
@@ -160,8 +156,7 @@ func (c *Cluster) collectKnown() []knownEntry {
 	var entries []knownEntry
 	for _, m := range slices.Concat(c.Members(), c.Away()) {
 		if has, ok := c.lastCapabilities(m); ok && !m.Self {
-			marks, _ := c.readsMarks(m.ID)
-			entries = append(entries, knownEntry{ID: m.ID, Has: has, Segments: c.keepsSegments(m.ID), Marks: marks})
+			entries = append(entries, knownEntry{ID: m.ID, Has: has})
 		}
 	}
 	slices.SortFunc(entries, func(a, b knownEntry) int { return cmp.Compare(a.ID, b.ID) })

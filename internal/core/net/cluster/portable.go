@@ -18,21 +18,6 @@ func (c *Cluster) Portable(id peer.ID) bool { return c.Marks().Portables()[id] }
 // PortableCoordinators returns the nodes that rank last as coordinators. The caller must not change the set.
 func (c *Cluster) PortableCoordinators() scheduler.Portables { return c.Marks().Portables() }
 
-// readsMarks reports whether a member's release knows of portable nodes, or did when it was last online.
-// Known is false if this node has no evidence either way.
-func (c *Cluster) readsMarks(id peer.ID) (has, known bool) {
-	switch {
-	case id == c.ID() || c.Wire.Has(id, protocol.FeatureMarks):
-		return true, true
-	case c.Connected(id) && c.Wire.Identified(id):
-		return false, true
-	case c.Marks().Of(id).Version > 0:
-		return true, true
-	}
-	last, met := c.known.get(id)
-	return last.Marks, met
-}
-
 // Missing returns all members of this region that are not live and are expected back, sorted by ID. Only
 // those that have drained or were removed are not. Unlike Absent, it includes the members whose capabilities
 // were never known, which have no cores.

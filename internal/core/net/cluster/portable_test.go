@@ -47,41 +47,24 @@ func TestMissingLeavesOutDrainedMembers(t *testing.T) {
 	})
 }
 
-// TestOfflineMemberHoldsBackHolderRanking also checks that the ranking outlasts a restart and a later member
-// of an earlier release.
-func TestOfflineMemberHoldsBackHolderRanking(t *testing.T) {
+func TestHolderRankingOutlastsRestart(t *testing.T) {
 	clustertest.Run(t, func(t *testing.T) {
-		unaware := map[int]bool{2: true, 3: true}
-		mesh := clustertest.New(t, clustertest.Config{
-			Members: 3, Portable: map[int]bool{1: true}, Unaware: unaware,
-			Setup: func(m *clustertest.Member) {
-				if !unaware[m.Index] {
-					m.Run(func(ctx context.Context) {
-						time.Sleep(time.Second) // the other members start
-						m.Cluster.BeginRanking(ctx)
-					})
-				}
-			},
-		})
+		mesh := clustertest.New(t, clustertest.Config{Members: 3, Portable: map[int]bool{1: true}})
 		mesh.Kill(2)
-		time.Sleep(time.Minute)
 		c := mesh.Member(0).Cluster
-		if got := c.Stores().Unaware; c.HolderRanking().Portables != nil || len(got) != 1 || got[0] != mesh.ID(2) {
-			t.Fatalf("the ranking is %v, and these are unaware: %v", c.HolderRanking(), got)
+		if got := c.HolderRanking(); got != nil {
+			t.Fatalf("before it has begun, the ranking is %v", got)
 		}
 
-		unaware[2] = false
-		mesh.Restart(2)
-		time.Sleep(2 * time.Second)
-		late := mesh.Add()
-		got := mesh.Restart(0).Cluster.HolderRanking()
-		if len(got.Portables) != 2 || !got.Portables[mesh.ID(1)] || len(got.Unaware) != 1 || !got.Unaware[late.ID] {
+		c.BeginRanking(t.Context())
+		time.Sleep(time.Second) // the members exchange their marks
+		if got := mesh.Restart(0).Cluster.HolderRanking(); len(got) != 1 || !got[mesh.ID(1)] {
 			t.Errorf("the ranking is %v", got)
 		}
 
 		mesh.SetRoles(0, protocol.RoleWork)
 		mesh.SetRoles(2, protocol.RoleWork)
-		if got := mesh.Member(1).Cluster.HolderRanking(); got.Portables != nil {
+		if got := mesh.Member(1).Cluster.HolderRanking(); got != nil {
 			t.Errorf("without a stationary storing member, the ranking is %v", got)
 		}
 	})

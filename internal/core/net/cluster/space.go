@@ -104,7 +104,7 @@ func (c *Cluster) AwaitCapacities(ctx context.Context, n int) scheduler.Capaciti
 // SilentStationary returns the live stationary storing nodes if portable ones rank last, and none of the former
 // has a capacity. Segments would then go only to portable nodes.
 func (c *Cluster) SilentStationary(capacities scheduler.Capacities) []peer.ID {
-	portables := c.HolderRanking().Portables
+	portables := c.HolderRanking()
 	if len(portables) == 0 {
 		return nil
 	}
@@ -113,12 +113,6 @@ func (c *Cluster) SilentStationary(capacities scheduler.Capacities) []peer.ID {
 		return nil
 	}
 	return stationary
-}
-
-// keepsSegments reports whether a member's release can keep segments, or could when it was last online.
-func (c *Cluster) keepsSegments(id peer.ID) bool {
-	last, _ := c.known.get(id)
-	return c.Wire.Has(id, protocol.FeatureSegments) || last.Segments && !c.Connected(id)
 }
 
 // SharedDisks returns the groups of live storing members whose stores are on one disk.

@@ -26,6 +26,7 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/lifetime"
+	"github.com/meshnode/meshnode/internal/core/net/mesh/link"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -168,6 +169,9 @@ func (w *Wire) Close() {
 	w.sharing.stop()
 	w.group.Wait()
 }
+
+// Lists reports whether a peer has listed a protocol; see link.Lists.
+func (w *Wire) Lists(p peer.ID, id libp2p.ID) bool { return link.Lists(w.cfg.Host, p, id) }
 
 // Sent returns the number of messages and calls sent, by kind.
 func (w *Wire) Sent() map[string]int64 { return w.sent.All() }

@@ -102,7 +102,6 @@ type Host struct {
 func New(cfg Config) *Host {
 	h := &Host{cfg: cfg, slots: map[uint64]*engine.Slot{}, engaged: map[peer.ID]int{}}
 	h.endpoint = pipes.Listen(cfg.Cluster, cfg.Group, protocol.PoolProtocol2, h.serve)
-	cfg.Cluster.Wire.List(protocol.PoolProtocol)
 	return h
 }
 

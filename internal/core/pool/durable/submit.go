@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"slices"
 	"time"
 
 	"github.com/meshnode/meshnode/api"
@@ -147,14 +146,9 @@ func (r request) spec(now time.Time) api.JobSpec {
 		Require: o.Require, Timeout: o.Timeout, Expire: o.After + RunFor, Keep: KeepFor,
 	}
 
-	needs := protocol.FeatureCalls
 	if r.args.IsMap() {
-		needs = protocol.FeatureItemCalls
 		spec.Items = len(r.items.pieces)
 		spec.Timeout = r.args.Limit + itemMargin
-	}
-	if !slices.Contains(o.Require.Labels, needs.Label()) {
-		spec.Require.Labels = append(slices.Clip(o.Require.Labels), needs.Label())
 	}
 	if o.After > 0 { // a manifest has whole seconds, and the call must not start early
 		spec.Schedule.Begin = now.Add(o.After + time.Second - 1).Truncate(time.Second)

@@ -17,7 +17,7 @@ func TestSchedulerNamesImagesInItsReason(t *testing.T) {
 }
 
 func TestSchedulerAdvisesNoUpdateOfACurrentNode(t *testing.T) {
-	node := &scheduler.Node{Slots: 1, Has: protocol.Needs{Cores: 1, Labels: []string{protocol.LabelSchedules}}}
+	node := &scheduler.Node{Slots: 1, Has: protocol.Needs{Cores: 1, Labels: []string{protocol.CurrentLevel.Label()}}}
 	reason := node.Can(protocol.Needs{Labels: []string{protocol.LabelImages}})
 	if !strings.Contains(reason, "user namespaces") || !strings.Contains(reason, "meshnode doctor") || strings.Contains(reason, "update") {
 		t.Errorf("the reason is %q", reason)

@@ -69,7 +69,7 @@ func (f *Finder) ask(ctx context.Context, nodes []peer.ID, q sshserver.Request) 
 
 // lacksAccess reports whether a node is lite. It would count a call about scripts as malformed.
 func (f *Finder) lacksAccess(id peer.ID) bool {
-	return id != f.Cluster.ID() && f.Cluster.Connected(id) && !f.Cluster.Wire.Has(id, protocol.FeatureAccess)
+	return id != f.Cluster.ID() && f.Cluster.Connected(id) && !f.Cluster.Wire.Lists(id, protocol.AccessProtocol)
 }
 
 // attempts asks a job's workers for the ranks of its scripts.

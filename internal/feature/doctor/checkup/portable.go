@@ -22,14 +22,6 @@ func portables(e api.Exposure, actors []string) (out []Finding) {
 		out = append(out, ok(check, "%s", text))
 	}
 
-	if len(e.Outdated) > 0 {
-		text := "data is not kept on stationary nodes first until all storing members support that; these are not known to: "
-		if e.Ranked {
-			text = "these members are not known to keep data for portable nodes, so they rank like those: "
-		}
-		hint := "update meshnode there and start it, or remove the member (meshnode member remove)"
-		out = append(out, problem(check, Warn, text+firstFew(e.Outdated), hint))
-	}
 	if len(e.Full) > 0 {
 		text := "these stationary nodes are full, so new data skips them: " + firstFew(e.Full)
 		out = append(out, problem(check, Warn, text, "see what takes their space with: meshnode df"))

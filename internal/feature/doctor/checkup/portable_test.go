@@ -24,8 +24,6 @@ func TestPortables(t *testing.T) {
 		{func(e *api.Exposure) { e.Stationary = 0 }, nil, Warn, "no stationary node is online"},
 		{func(e *api.Exposure) { e.Files, e.Keys, e.Jobs = 2, 1, 3 }, nil, Warn, "unavailable: 2 files, 1 key or path, 3 jobs"},
 		{func(e *api.Exposure) { e.Files, e.Full = 1, []string{"attic"} }, nil, Warn, "free some space on attic"},
-		{func(e *api.Exposure) { e.Ranked, e.Outdated = false, []string{"old"} }, nil, Warn, "are not known to: old"},
-		{func(e *api.Exposure) { e.Outdated = []string{"old"} }, nil, Warn, "rank like those: old"},
 		{func(*api.Exposure) {}, []string{"counter"}, Warn, `replicas are there: "counter"`},
 	} {
 		e := lab

@@ -63,9 +63,8 @@ type Config struct {
 	Funcs        map[string]string       // see cluster.Config
 	Region       func(member int) string // default: protocol.DefaultRegion for all
 	Logger       *slog.Logger            // default: discard
-	// Portable holds the members that are portable, and Unaware those that act as a release without marks
-	// does. Both are read at each boot.
-	Portable, Unaware map[int]bool
+	// Portable holds the members that are portable. It is read at each boot.
+	Portable map[int]bool
 }
 
 // Mesh is a set of members, numbered from 0. The test's cleanup stops them.
@@ -116,7 +115,6 @@ type Member struct {
 	onStop    []func()
 	afterStop []func()
 	stopped   bool
-	unaware   bool // see Config.Unaware
 }
 
 // Run starts a background service once Setup has returned.
@@ -261,7 +259,7 @@ func (c *Mesh) boot(i int) *Member {
 	}
 	m := &Member{
 		Index: i, ID: r.ID, Dir: r.dir, Host: h, Group: lifetime.NewGroup(), Logger: c.cfg.Logger.With("node", r.Name), mesh: c,
-		Receive: func(context.Context, peer.ID, protocol.Message) {}, unaware: c.cfg.Unaware[i],
+		Receive: func(context.Context, peer.ID, protocol.Message) {},
 	}
 	v := &memberView{mesh: c, member: m, self: r, boot: r.Boot + 1, ready: make(chan struct{}), marks: c.loadMarks(m, r)}
 	m.Wire = rpc.New(rpc.Config{
@@ -278,10 +276,7 @@ func (c *Mesh) boot(i int) *Member {
 	})
 	c.update(i, func(r *record) { r.current, r.Boot, r.Draining = m, v.boot, false })
 	c.t.Cleanup(m.stop)
-	if !m.unaware {
-		m.Wire.Announce(protocol.FeatureMarks)
-		c.exchangeMarks(m)
-	}
+	c.exchangeMarks(m)
 	if c.cfg.Setup != nil {
 		c.cfg.Setup(m)
 	}

@@ -31,7 +31,7 @@ func (c *Mesh) exchangeMarks(m *Member) {
 	var others []*mark.Set
 	c.mu.Lock()
 	for _, r := range c.records {
-		if other := r.current; other != nil && other != m && other.Group.Err() == nil && !other.unaware {
+		if other := r.current; other != nil && other != m && other.Group.Err() == nil {
 			others = append(others, other.Cluster.Marks())
 		}
 	}

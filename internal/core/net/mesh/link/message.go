@@ -57,6 +57,12 @@ func Exchange(ctx context.Context, h host.Host, p peer.ID, id libp2p.ID, timeout
 	return talk(s)
 }
 
+// Lists reports whether a peer has listed a protocol. A peer's protocols are unknown until it has connected.
+func Lists(h host.Host, p peer.ID, id libp2p.ID) bool {
+	listed, err := h.Peerstore().SupportsProtocols(p, id)
+	return err == nil && len(listed) > 0
+}
+
 // Handle serves the streams of a protocol with f until stop is called, which waits for f to return.
 func Handle(h host.Host, id libp2p.ID, f network.StreamHandler) (stop func()) {
 	serving := lifetime.NewGroup()

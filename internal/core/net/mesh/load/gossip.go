@@ -20,6 +20,7 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/lifetime"
+	"github.com/meshnode/meshnode/internal/core/net/mesh/link"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -111,7 +112,7 @@ func loadTopic(mesh peer.ID, parts ...string) string {
 func (g *Gossip) Start(ctx context.Context, h host.Host, mesh peer.ID, region string, near func(peer.ID) bool) error {
 	name := loadTopic(mesh, region)
 	g.host, g.ctx, g.topicName = h, ctx, name
-	h.SetStreamHandler(protocol.FeatureLastingLoad.Protocol(), func(s network.Stream) { _ = s.Reset() })
+	h.SetStreamHandler(protocol.LastingLoadProtocol, func(s network.Stream) { _ = s.Reset() })
 	ps, err := pubsub.NewGossipSub(ctx, guardedHost{Host: h, gossip: g}, g.options(name, near)...)
 	if err != nil {
 		return fmt.Errorf("starting gossip: %w", err)
@@ -263,7 +264,7 @@ func (g *Gossip) Run(ctx context.Context) {
 // forgetsReports reports whether a member may be without a lasting report. One whose protocols are unknown has
 // no connection to this node, so its restart would not cause a call of Repeat.
 func (g *Gossip) forgetsReports(p peer.ID) bool {
-	return p != g.cfg.Self && !protocol.ByProtocols(g.host.Peerstore(), p).Has(protocol.FeatureLastingLoad)
+	return p != g.cfg.Self && !link.Lists(g.host, p, protocol.LastingLoadProtocol)
 }
 
 func (g *Gossip) publish(ctx context.Context, seq uint64, b []byte) {

@@ -121,7 +121,7 @@ func (n *Service) chooseProbers() (map[netip.Prefix]peer.ID, map[netip.Prefix]bo
 	of := map[netip.Prefix][]peer.ID{}
 	for _, p := range n.host.Network().Peers() {
 		c := link.DirectConn(n.host.Network(), p)
-		if c == nil || !protocol.ByProtocols(n.host.Peerstore(), p).Has(protocol.FeatureDialBack) {
+		if c == nil || !link.Lists(n.host, p, protocol.ReachProtocol) {
 			continue
 		}
 		from := networkOf(c.RemoteMultiaddr())

@@ -73,7 +73,7 @@ func (t *circuits) candidates(ctx context.Context, addr ma.Multiaddr, target pee
 	ids := link.RelaysOf(addr)
 	if len(ids) == 0 {
 		ids = slices.DeleteFunc(t.host.Network().Peers(), func(p peer.ID) bool {
-			return !protocol.ByProtocols(t.host.Peerstore(), p).Has(protocol.FeatureRoutes)
+			return !link.Lists(t.host, p, protocol.RouteProtocol)
 		})
 	} else if err := t.connectToRelay(ctx, addr); err != nil {
 		return nil, fmt.Errorf("its relay cannot be reached: %v", err) // not %w; see Dial
