@@ -59,12 +59,6 @@ func (m *Manifest) FirstCheckpoint(k Key) CID {
 	return m.Retry.Checkpoints[k.Index]
 }
 
-// usesBatch reports whether m sets a field of batch jobs, all of which require ManifestExtended.
-func (m *Manifest) usesBatch() bool {
-	retries := m.Policy.Tries > 1 || m.Retry != nil
-	return m.Policy.Script || retries || len(m.After) > 0
-}
-
 func (m *Manifest) checkBatch() error {
 	switch {
 	case len(m.After) > MaxAfter || slices.Contains(m.After, ""):

@@ -22,7 +22,4 @@ func TestLeftOutIsBounded(t *testing.T) {
 			t.Errorf("%s: got %v, and %v for %v", name, c.left.check(), fits.check(), fits)
 		}
 	}
-	if m := (Manifest{LeftOut: LeftOut{}.With(OmitIgnored, many)}); m.extended() || m.Coordinated() {
-		t.Error("the list changes the manifest's version")
-	}
 }

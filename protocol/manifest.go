@@ -11,32 +11,21 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 )
 
-// ManifestVersion is the version of an ordinary manifest. Jobs of all earlier versions still run:
+// ManifestVersion is the version of a new manifest, unless that has ManifestSHA. Jobs of all other versions still run:
 //
 //   - In version 1, stages form a chain.
 //   - Version 2 lets them form any graph.
 //   - Version 3 runs programs as Hadoop Streaming does (see Manifest.Streaming).
 //   - Version 4 gives large partitions their own blocks (see Manifest.Sums).
+//   - Versions 6 to 9 mean the same as version 5. Their numbers kept earlier releases away from newer fields.
 const ManifestVersion = 5
 
 // ManifestSHA is the same as ManifestVersion except that it uses only SHA-256. It suits submitters
-// with SHA instructions, and earlier releases can read it.
+// with SHA instructions.
 const ManifestSHA = 4
 
-// ManifestExtended is ManifestVersion with fields that a node must not ignore, such as a GPU
-// requirement. SignManifest selects it when one of them is set, so that earlier releases refuse the
-// job instead of running it without them.
-const ManifestExtended = 6
-
-// ManifestCoordinated is ManifestExtended with fields that change what coordinators do: ranks, replicas,
-// start times and further kinds of dependencies.
-const ManifestCoordinated = 7
-
-// ManifestDelayed is ManifestCoordinated with a start time for tasks that are not scripts.
-const ManifestDelayed = 8
-
-// ManifestBackoff is ManifestDelayed with Policy.Backoff.
-const ManifestBackoff = 9
+// maxManifestVersion is the highest version that this release reads.
+const maxManifestVersion = 9
 
 // ErrManifest is returned for a manifest that is malformed, unsigned or exceeds a limit.
 var ErrManifest = errors.New("bad manifest")
@@ -88,22 +77,17 @@ type Manifest struct {
 	After      []CID       `cbor:"after,omitempty"`
 	Conditions []Condition `cbor:"conditions,omitempty"`
 	Retry      *Retry      `cbor:"retry,omitempty"`
-	// Overrides needs no version, because only workers use it.
-	Overrides Overrides `cbor:"overrides,omitempty"`
-	// Fetched needs no version either. A worker that ignores it takes those files for the submitter's own.
-	Fetched Fetched `cbor:"fetched,omitempty"`
-	// Level is that of the submitter, and selects the rules for failed runs. It needs no version: a node that ignores
-	// it applies the earlier rules.
-	Level Level `cbor:"level,omitempty"`
-	// Origin needs no version: a node that ignores it orders tasks differently, and lets a job outlive its parent.
+	Overrides  Overrides   `cbor:"overrides,omitempty"`
+	Fetched    Fetched     `cbor:"fetched,omitempty"`
+	// Level is that of the submitter, and selects the rules for failed runs.
+	Level  Level  `cbor:"level,omitempty"`
 	Origin Origin `cbor:"origin,omitzero"`
 	// Early means that the submitter's node is the job's first coordinator, and may run its tasks
-	// before the commit. A node that ignores this waits for the commit, and at worst repeats tasks.
+	// before the commit.
 	Early bool `cbor:"early,omitempty"`
-	// Stored lists the inputs that are not copied for the job. A node that ignores this copies them.
-	Stored []StoredInput `cbor:"stored,omitempty"`
-	// LeftOut needs no version: a node that ignores it only says less about a failure.
-	LeftOut LeftOut `cbor:"left_out,omitempty"`
+	// Stored lists the inputs that are not copied for the job.
+	Stored  []StoredInput `cbor:"stored,omitempty"`
+	LeftOut LeftOut       `cbor:"left_out,omitempty"`
 	// Chosen lists the nodes that may run the tasks of an at-most-once job.
 	Chosen    []Chosen  `cbor:"chosen,omitempty"`
 	Created   time.Time `cbor:"created"`
@@ -160,22 +144,10 @@ func (s *Seen) SignManifest(m Manifest, key crypto.PrivKey) ([]byte, error) {
 		return nil, fmt.Errorf("signing a manifest: %w", err)
 	}
 	m.Submitter = id
-	if m.Version < ManifestSHA || m.Version > ManifestBackoff {
+	if m.Version < ManifestSHA || m.Version > maxManifestVersion {
 		return nil, fmt.Errorf("%w: version %d cannot be written", ErrManifest, m.Version)
 	}
-	switch {
-	case m.BacksOff():
-		m.Version = ManifestBackoff
-	case m.Delayed():
-		m.Version = ManifestDelayed
-	case m.Coordinated():
-		m.Version = ManifestCoordinated
-	case m.extended():
-		m.Version = ManifestExtended
-	}
-	wire := m
-	wire.Stages = wireStages(m.Stages)
-	signed, err := s.sign(domainManifest, Encode(wire), key)
+	signed, err := s.sign(domainManifest, Encode(m), key)
 	if err != nil {
 		return nil, err
 	}
@@ -187,31 +159,6 @@ func (s *Seen) SignManifest(m Manifest, key crypto.PrivKey) ([]byte, error) {
 		return nil, fmt.Errorf("%w: %d bytes, at most %d", ErrManifest, len(doc), MaxManifest)
 	}
 	return doc, nil
-}
-
-// Coordinated reports whether m sets a field that requires ManifestCoordinated.
-func (m *Manifest) Coordinated() bool {
-	startsLater := !m.Schedule.IsZero() || len(m.Conditions) > 0
-	return startsLater || m.Ranks != Ranks{} || m.Traits().Standing
-}
-
-// Delayed reports whether m requires ManifestDelayed.
-func (m *Manifest) Delayed() bool { return !m.Schedule.IsZero() && !m.Policy.Script }
-
-// BacksOff reports whether m requires ManifestBackoff.
-func (m *Manifest) BacksOff() bool { return m.Policy.Backoff != Backoff{} }
-
-// extended reports whether m sets a field that requires ManifestExtended.
-func (m *Manifest) extended() bool {
-	switch {
-	case m.Policy.JobSlots, m.Policy.NoBackups, m.Policy.Verifies(), m.usesBatch():
-		return true
-	case m.HasBinary(), m.Require.extended(), m.Secrets != nil:
-		return true
-	case len(m.Content) > 0, m.Record.Defined(), m.Items > 0:
-		return true
-	}
-	return slices.ContainsFunc(m.Stages, func(s Stage) bool { return s.By == ByIndex || s.hasResident() })
 }
 
 // JobID returns the ID of the job that the signed manifest doc describes.
@@ -259,14 +206,14 @@ func readManifest(body []byte) (Manifest, error) {
 	}
 	var m Manifest
 	var err error
-	switch head.Version {
-	case 1:
+	switch {
+	case head.Version == 1:
 		m, err = readV1(body)
-	case 2, 3, ManifestSHA, ManifestVersion, ManifestExtended, ManifestCoordinated, ManifestDelayed, ManifestBackoff:
+	case head.Version > 1 && head.Version <= maxManifestVersion:
 		err = Decode(body, &m)
 		restoreStages(m.Stages)
 	default:
-		err = fmt.Errorf("version %d, this node knows 1 to %d: update it", head.Version, ManifestBackoff)
+		err = fmt.Errorf("version %d, this node knows 1 to %d: update it", head.Version, maxManifestVersion)
 	}
 	m.Submitter = head.Submitter
 	return m, err

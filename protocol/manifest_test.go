@@ -73,7 +73,7 @@ func TestAlteredManifestsAreRefused(t *testing.T) {
 func TestBadManifestsAreRefused(t *testing.T) {
 	key, submitter := testKey(t, 1)
 	for name, change := range map[string]func(*Manifest){
-		"a newer version":            func(m *Manifest) { m.Version = ManifestBackoff + 1 },
+		"a newer version":            func(m *Manifest) { m.Version = maxManifestVersion + 1 },
 		"a short nonce":              func(m *Manifest) { m.Nonce = m.Nonce[1:] },
 		"a long name":                func(m *Manifest) { m.Name = strings.Repeat("n", MaxName+1) },
 		"too many inputs":            func(m *Manifest) { m.Inputs = slices.Repeat(m.Inputs, MaxInputs+1) },

@@ -189,14 +189,8 @@ type Ping struct {
 	// Jobs lists the jobs that the sender coordinates together with the receiver. The sender may be
 	// unaware of other jobs even if it ranks among their coordinators.
 	Jobs []CID `cbor:"6,keyasint,omitempty"`
-	// Listed identifies the list in Jobs, which is left out if the receiver has it already. Knows is the Listed of the
-	// receiver's list that the sender has. Earlier releases send neither.
-	//
-	// Once every supported release has level 3, no node has thousands of jobs loaded. Both fields can then go, and
-	// so can the factors by which package engine slows resting jobs down, the pacing of takeovers, and the paths
-	// of package reconcile for peers without digests.
-	Listed uint64 `cbor:"7,keyasint,omitempty"`
-	Knows  uint64 `cbor:"8,keyasint,omitempty"`
+	// 0.6.0 has the fields 7 and 8, and sends all of its Jobs to a node that omits them.
+
 	// Vouches means that the sender has jobs waiting on its disk. The heartbeat then counts for every job on which no
 	// node works, whether Jobs lists it or not.
 	Vouches bool `cbor:"9,keyasint,omitempty"`

@@ -44,12 +44,6 @@ type Amount struct {
 	N    int    `cbor:"2,keyasint" json:"n"`
 }
 
-// extended reports whether r sets a field that requires ManifestExtended.
-func (r Require) extended() bool {
-	needsGPU := r.MilliGPUs != 0 || r.GPUMemory != 0
-	return needsGPU || len(r.Resources) > 0 || len(r.Nodes) > 0
-}
-
 // Reserves reports whether r takes memory, GPUs or named resources.
 func (r Require) Reserves() bool {
 	needsDevices := r.MilliGPUs > 0 || r.GPUMemory > 0 || len(r.Resources) > 0

@@ -5,38 +5,26 @@ import (
 	"testing"
 )
 
-func TestEarlierReleasesCanReadResidentJobs(t *testing.T) {
+func TestStagesOfReleasedJobsAreRestored(t *testing.T) {
 	binary := Program{Kind: Binary, Module: link("exe"), Func: "f", Platform: "linux/amd64"}
-	for name, change := range map[string]func(*Stage){
-		"binary": func(s *Stage) { s.Steps[0], s.Combine = binary, &binary },
-		"index": func(s *Stage) {
-			s.Steps[0], s.Combine, s.By = Program{Kind: Exec, Command: "w", Resident: true}, nil, ByIndex
+	stub := binary
+	stub.Kind, stub.Command = Exec, "exit 1"
+	resident := Program{Kind: Exec, Command: "w", Resident: true}
+	for name, c := range map[string]struct{ current, released Stage }{
+		"binary": {
+			Stage{Steps: []Program{binary}, Combine: &binary, By: ByHash},
+			Stage{Steps: []Program{stub}, Combine: &stub, By: ByHash},
+		},
+		"index": {
+			Stage{Steps: []Program{resident}, By: ByIndex},
+			Stage{Steps: []Program{resident}, By: ByHash, WireIndex: true},
 		},
 	} {
-		t.Run(name, func(t *testing.T) {
-			key, _ := testKey(t, 1)
-			m := testManifest()
-			change(&m.Stages[0])
-			m.Stages[1].By, m.Stages[1].Combine = m.Stages[0].By, m.Stages[0].Combine
-			doc, err := SignManifest(m, key)
-			if err != nil {
-				t.Fatal(err)
+		for _, stage := range []Stage{c.current, c.released} {
+			m, err := readManifest(Encode(Manifest{Version: ManifestVersion, Stages: []Stage{stage}}))
+			if err != nil || !reflect.DeepEqual(m.Stages, []Stage{c.current}) {
+				t.Errorf("%s: the stages arrive as %+v, %v", name, m.Stages, err)
 			}
-			got, err := OpenManifest(doc)
-			if err != nil || !reflect.DeepEqual(got.Stages, m.Stages) {
-				t.Fatalf("the manifest arrives as %+v, %v", got, err)
-			}
-			var signed Signed
-			var wire Manifest
-			if err := Decode(doc, &signed); err != nil {
-				t.Fatal(err)
-			}
-			if err := Decode(signed.Body, &wire); err != nil {
-				t.Fatal(err)
-			}
-			if err := wire.check(); err != nil || wire.HasBinary() || wire.Stages[0].By != ByHash {
-				t.Errorf("an earlier release reads %+v, %v", wire.Stages[0], err)
-			}
-		})
+		}
 	}
 }

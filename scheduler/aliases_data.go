@@ -78,12 +78,6 @@ func NewCommit(job protocol.CID, roots []protocol.CID, want int, self peer.ID, a
 	return placement.NewCommit(job, roots, want, self, alive, storing)
 }
 
-// NewSmallCommit is like NewCommit for a closure that node self holds in full and that is small enough to be
-// sent inline with the requests. It is needed only while a node lacks protocol.FeatureSmallJobs; see NewCommitRound.
-func NewSmallCommit(job protocol.CID, roots []protocol.CID, want int, self peer.ID, alive, storing []peer.ID) *Commit {
-	return placement.NewSmallCommit(job, roots, want, self, alive, storing)
-}
-
 // CommitRound commits a small job in one round, in which each request carries all of the job.
 type CommitRound = placement.CommitRound
 

@@ -169,11 +169,7 @@ func (s *Steward) Involved() []peer.ID {
 }
 
 // Fellow records a heartbeat from another coordinator that knows the job.
-func (s *Steward) Fellow(now time.Time, from peer.ID) { s.FollowFellow(&now, from) }
-
-// FollowFellow is like Fellow, but keeps reading the time. The caller advances that with each heartbeat that lists
-// the same jobs, so that a heartbeat costs no more in a long queue.
-func (s *Steward) FollowFellow(heard *time.Time, from peer.ID) { s.role.heard[from] = heard }
+func (s *Steward) Fellow(now time.Time, from peer.ID) { s.role.heard[from] = now }
 
 // Pinged handles a worker's heartbeat, which lists the tasks that it holds. Awarded tasks that are
 // not listed become free again, after a grace period for the award to arrive, or at once if the

@@ -17,11 +17,11 @@ import (
 //     makes this node take over from one that it has had no time to hear.
 //   - After a takeover, this node only collects claims until since.
 type role struct {
-	node         peer.ID                // this node
-	coordinators []peer.ID              // in rank order
-	ranked       time.Time              // when coordinators last changed
-	heard        map[peer.ID]*time.Time // the last heartbeat of each other coordinator
-	awake        time.Time              // this node stays passive until then; see Steward.Woke
+	node         peer.ID               // this node
+	coordinators []peer.ID             // in rank order
+	ranked       time.Time             // when coordinators last changed
+	heard        map[peer.ID]time.Time // the last heartbeat of each other coordinator
+	awake        time.Time             // this node stays passive until then; see Steward.Woke
 	acting       bool
 	since        time.Time  // when this node became active, plus the timeout of a takeover
 	steppedDown  time.Time  // when it last became passive
@@ -31,7 +31,7 @@ type role struct {
 	idle    time.Time               // when the job was last known to have no claims
 }
 
-func newRole(self peer.ID) role { return role{node: self, heard: map[peer.ID]*time.Time{}} }
+func newRole(self peer.ID) role { return role{node: self, heard: map[peer.ID]time.Time{}} }
 
 func (r *role) setCoordinators(now time.Time, ids []peer.ID) {
 	if !slices.Equal(ids, r.coordinators) {
@@ -49,10 +49,7 @@ func (r *role) expectSilence(now time.Time) {
 
 // lastHeard returns when another coordinator last sent a heartbeat, or the zero time.
 func (r *role) lastHeard(id peer.ID) time.Time {
-	if last := r.heard[id]; last != nil {
-		return *last
-	}
-	return time.Time{}
+	return r.heard[id]
 }
 
 // hasTurn reports whether this node is a coordinator, and every higher-ranked one has been silent for

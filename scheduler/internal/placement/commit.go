@@ -22,7 +22,6 @@ type Commit struct {
 	place  *Placement
 	ranked []peer.ID       // the other storing nodes, in the rank order of coordinators
 	copies int             // of the closure, once they are verified
-	small  bool            // the manifest is placed with the closure
 	step   effect.Question // the current request; "" while the closure is being placed
 	hedge  *Hedge
 	keep   []peer.ID // the other nodes that store the manifest
@@ -43,16 +42,6 @@ func NewCommit(job protocol.CID, roots []protocol.CID, want int, self peer.ID, a
 		place:  NewPlacement(string(job), roots, want, alive, storing),
 		ranked: lists.Without(rendezvous.Rank(string(job), storing), self),
 	}
-}
-
-// NewSmallCommit is like NewCommit for a closure that node self holds in full and that is small
-// enough to be sent inline with the requests. The manifest is sent with it, so one placement
-// verifies both. It serves meshes with nodes that take no part in a [CommitRound].
-func NewSmallCommit(job protocol.CID, roots []protocol.CID, want int, self peer.ID, alive, storing []peer.ID) *Commit {
-	c := NewCommit(job, append(slices.Clone(roots), job), want, self, alive, storing)
-	c.small = true
-	c.place.SendFrom(self)
-	return c
 }
 
 // Doubt marks nodes that have just timed out; see [Placement.Doubt].
@@ -131,11 +120,6 @@ func (c *Commit) closurePlaced(now time.Time) {
 	c.copies = p.Want
 	prompt := slices.DeleteFunc(slices.Clone(c.ranked), func(id peer.ID) bool { return c.place.silent(now, id) })
 	c.ranked = lists.AppendNew(prompt, c.ranked...)
-	if c.small {
-		c.keep = lists.Among(c.ranked, p.All)
-		c.sendFact()
-		return
-	}
 	c.step = effect.AskKeep
 	c.hedge = c.newHedge(c.ranked)
 }

@@ -147,21 +147,18 @@ func TestInlineCopiesWaitOnce(t *testing.T) {
 func TestDoubtedNodeIsNotAwaited(t *testing.T) {
 	job := protocol.NewCID(protocol.CodecDagCBOR, []byte("job"))
 	ids := rendezvous.Rank(string(job), effecttest.Peers(6))
-	for name, begin := range map[string]func(protocol.CID, []protocol.CID, int, peer.ID, []peer.ID,
-		[]peer.ID) *Commit{"small": NewSmallCommit, "large": NewCommit} {
-		c := begin(job, []protocol.CID{someRoot}, 3, ids[1], ids, ids)
-		c.Doubt(ids[:1])
-		holds := map[peer.ID]bool{ids[1]: true}
-		took := effecttest.Play(c, noon, func(a effect.Ask, _ time.Time) (effect.Reply, time.Duration) {
-			if a.To == ids[0] {
-				return effect.Reply{}, 0
-			}
-			holds[a.To] = holds[a.To] || a.Question == effect.AskHold
-			return effect.Reply{Ask: a, Boot: 1, Held: slices.Repeat([]bool{holds[a.To]}, len(a.Roots))}, time.Millisecond
-		})
-		if c.Failed() != "" || c.Copies() != 3 || took >= shortHedgeDelay {
-			t.Errorf("%s: %d copies after %s; %s", name, c.Copies(), took, c.Failed())
+	c := NewCommit(job, []protocol.CID{someRoot}, 3, ids[1], ids, ids)
+	c.Doubt(ids[:1])
+	holds := map[peer.ID]bool{ids[1]: true}
+	took := effecttest.Play(c, noon, func(a effect.Ask, _ time.Time) (effect.Reply, time.Duration) {
+		if a.To == ids[0] {
+			return effect.Reply{}, 0
 		}
+		holds[a.To] = holds[a.To] || a.Question == effect.AskHold
+		return effect.Reply{Ask: a, Boot: 1, Held: slices.Repeat([]bool{holds[a.To]}, len(a.Roots))}, time.Millisecond
+	})
+	if c.Failed() != "" || c.Copies() != 3 || took >= shortHedgeDelay {
+		t.Errorf("%d copies after %s; %s", c.Copies(), took, c.Failed())
 	}
 }
 

@@ -106,8 +106,8 @@ func (cm *committer) commit(ctx context.Context, doc []byte, inputCopies int) (c
 	}
 
 	c := &commit{deps: cm.deps, job: id, doc: doc, until: m.InputsUntil(m.Created), inputCopies: inputCopies, silent: silent}
-	c.inline, c.small = cm.Replicas.Inline(ctx, append(m.Bundle(), id))
-	if c.small {
+	if inline, isSmall := cm.Replicas.Inline(ctx, append(m.Bundle(), id)); isSmall {
+		c.inline = inline
 		copies, err = cm.commitInRound(ctx, m, c)
 	} else {
 		copies, err = cm.commitInSteps(ctx, m, c)
@@ -130,13 +130,10 @@ func (cm *committer) isCommitted(ctx context.Context, id protocol.CID) (committe
 
 // commitInSteps drives a scheduler.Commit, which starts nothing before all copies are verified.
 func (cm *committer) commitInSteps(ctx context.Context, m *protocol.Manifest, c *commit) (copies int, err error) {
-	begin := scheduler.NewCommit
-	if c.small {
-		begin = scheduler.NewSmallCommit
-	} else if len(c.doc) <= protocol.MaxSent {
+	if len(c.doc) <= protocol.MaxSent {
 		c.inline = protocol.Sent{{CID: c.job, Data: c.doc}}
 	}
-	machine := begin(c.job, m.Bundle(), m.Copies, cm.id, cm.Cluster.Alive(), cm.Cluster.Storing())
+	machine := scheduler.NewCommit(c.job, m.Bundle(), m.Copies, cm.id, cm.Cluster.Alive(), cm.Cluster.Storing())
 	machine.RankLast(cm.Cluster.HolderRanking())
 	machine.Doubt(c.silent)
 	if err := cm.Cluster.Wire.Drive(ctx, machine, c.ask); err != nil {
@@ -158,8 +155,7 @@ type commit struct {
 	job    protocol.CID
 	doc    []byte
 	until  time.Time
-	inline protocol.Sent // the manifest, if it fits in a request
-	small  bool          // inline also has all inputs
+	inline protocol.Sent // the manifest, if it fits in a request, and all inputs of a small job
 
 	inputCopies int
 	silent      []peer.ID // the nodes that have just failed to respond
@@ -179,10 +175,10 @@ func (c *commit) fact(copies int) (ledger.Fact, error) {
 }
 
 func (c *commit) ask(ctx context.Context, a scheduler.Ask) (scheduler.Reply, error) {
-	switch {
-	case a.Question == scheduler.AskKeep, a.Question == scheduler.AskHold && c.small:
+	switch a.Question {
+	case scheduler.AskKeep:
 		return c.Replicas.Hold(ctx, a.To, &protocol.Hold{Roots: a.Roots, Sources: []peer.ID{c.id}, Until: replica.Unix(c.until), For: c.job, Sent: c.inline})
-	case a.Question == scheduler.AskCommit:
+	case scheduler.AskCommit:
 		fact, err := c.fact(a.Copies)
 		if err != nil {
 			return scheduler.Reply{}, err

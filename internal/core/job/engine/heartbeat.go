@@ -19,7 +19,6 @@ type heartbeater struct {
 	*deps
 	loop     *loop
 	sent     time.Time // of the last round
-	lists    jobLists
 	firstJob int       // the index of the job with which the next round begins
 	owed     []peer.ID // see owe
 
@@ -65,7 +64,6 @@ func (hb *heartbeater) sendAll(now time.Time) {
 	for id, h := range out {
 		h.Boot = hb.Cluster.Boot()
 		h.Clock = hb.Cluster.Clock.Local()
-		hb.lists.shorten(now, id, &h.Ping)
 		hb.loop.send(id, &h.Ping)
 	}
 }
@@ -184,10 +182,9 @@ func (hb *heartbeater) receive(now time.Time, from peer.ID, p *protocol.Ping) {
 			hb.loop.loans.renew(now, from, p.Boot)
 		}
 	}
-	listed, heard := hb.lists.receive(now, from, p, hb.loop.open.version)
-	for _, id := range listed {
+	for _, id := range p.Jobs {
 		if j := hb.loop.jobs[id]; j != nil {
-			j.coordinator.FollowFellow(heard, from)
+			j.coordinator.Fellow(now, from)
 		}
 	}
 	for j := range hb.loop.open.active() {

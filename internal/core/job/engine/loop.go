@@ -239,15 +239,14 @@ func (l *loop) tick(now time.Time) {
 	var unlocated []*job
 	for j := range l.open.due(now) {
 		l.tickIfDue(now, j)
-		slower := l.open.slowness(j)
-		if now.Sub(j.announced) >= slower*protocol.DigestEvery {
+		if now.Sub(j.announced) >= protocol.DigestEvery {
 			j.announced = now
 			l.announce(j)
 		}
 		if now.Sub(j.opened) >= trackAfter {
 			l.trackOpen(j)
 		}
-		if j.coordinator.Acting() && !j.awaitsCommit && now.Sub(j.located) >= slower*locateEvery {
+		if j.coordinator.Acting() && !j.awaitsCommit && now.Sub(j.located) >= locateEvery {
 			unlocated = append(unlocated, j)
 		}
 	}

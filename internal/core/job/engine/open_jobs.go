@@ -10,17 +10,8 @@ import (
 	"github.com/meshnode/meshnode/scheduler"
 )
 
-const (
-	// restingFactor stretches the intervals of lookups and digests for a job that rests, and dormantFactor for one that
-	// waits for a distant start time.
-	restingFactor = 6
-	dormantFactor = 60
-	// jobsPerFactor stretches them further in a long queue, so that all jobs together send a bounded number a second.
-	jobsPerFactor = 50
-)
-
-// openJobs holds the jobs that have not ended. It keeps those that rest, which may be thousands of queued
-// ones, out of the work that is done many times a second.
+// openJobs holds the jobs that have not ended. It keeps those that rest out of
+// the work that is done many times a second.
 type openJobs struct {
 	byID   map[protocol.CID]*job
 	awake  map[protocol.CID]*job // includes all that did not rest when they were last seen
@@ -82,17 +73,6 @@ func (o *openJobs) due(now time.Time) iter.Seq[*job] {
 	}
 	o.swept = now
 	return o.all()
-}
-
-// slowness returns the factor by which a job's lookups and digests are less frequent than while it runs.
-func (o *openJobs) slowness(j *job) time.Duration {
-	switch {
-	case j.coordinator.Dormant():
-		return dormantFactor
-	case j.coordinator.Resting():
-		return time.Duration(max(restingFactor, len(o.byID)/jobsPerFactor))
-	}
-	return 1
 }
 
 func sortJobs(jobs map[protocol.CID]*job) []*job {
