@@ -13,9 +13,8 @@
 //	}
 //	fmt.Println(id.Verify(data), policy.Tries) // true 3
 //
-// The earlier versions of protocol IDs and of manifests are here only for compatibility with released nodes and their
-// data. Some names use "steward" for a job's coordinator, and "question" and "answer" for the request and response of
-// an RPC.
+// The earlier versions of manifests are here only for stored jobs. Some names use "steward" for a job's coordinator,
+// and "question" and "answer" for the request and response of an RPC.
 //
 // The package does no I/O, has no global state and starts no goroutines, so every function is safe
 // for concurrent use. The results of Decode functions are within the protocol's limits, and the

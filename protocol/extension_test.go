@@ -18,7 +18,7 @@ func TestExtensionsAreHiddenFromOlderNodes(t *testing.T) {
 	if _, err := OpenFact(extension); err != nil {
 		t.Fatal(err)
 	}
-	for _, encode := range []func(Message) []byte{EncodeMessage, EncodeUnfolded} {
+	for _, encode := range []func(Message) []byte{EncodeMessage, encodeAsIs} {
 		sent := &Done{Job: link("job"), Number: 7, Facts: []Signed{original, extension}}
 		wire := encode(sent)
 		var older struct {

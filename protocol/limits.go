@@ -154,10 +154,6 @@ const (
 	DoneFlush = 20 * time.Millisecond
 	// AckEvery is how long a coordinator batches acknowledgments.
 	AckEvery = 100 * time.Millisecond
-	// AgingStep is the head start that releases before 0.6.0 give a task for each level of its priority.
-	//
-	// Deprecated: Priority is strict.
-	AgingStep = 10 * time.Second
 	// RunFor is the default limit on a job's run time, and KeepFor is how long its result is
 	// retained after that.
 	RunFor  = 24 * time.Hour
@@ -178,10 +174,6 @@ const (
 	PeopleProtocol = "/meshnode/people/1"
 	// AccessProtocol carries SSH to a running script.
 	AccessProtocol = "/meshnode/access/1"
-	// JobProtocol2 carried the messages of JobProtocol without spans.
-	//
-	// Deprecated: No node opens or accepts it. Use JobProtocol.
-	JobProtocol2 = "/meshnode/job/2"
 	// CallProtocol carries one RPC on each stream.
 	CallProtocol = "/meshnode/call/1"
 	// CallProtocol2 carries many RPCs on one stream.
@@ -200,10 +192,6 @@ const (
 	RollProtocol = "/meshnode/roll/1"
 	// RemovalProtocol distributes removals from the mesh.
 	RemovalProtocol = "/meshnode/removal/1"
-	// PipeProtocol carried the bytes of PipeProtocol2 in a stream that ended with its connection.
-	//
-	// Deprecated: No node opens or accepts it. Use PipeProtocol2.
-	PipeProtocol = "/meshnode/pipe/1"
 	// PoolProtocol2 carries pool calls and their replies, and PipeProtocol2 a byte stream between two programs.
 	// Their streams can continue on a new connection.
 	PoolProtocol2 = "/meshnode/pool/2"

@@ -353,11 +353,6 @@ func MessageName(kind byte) string {
 // EncodeMessage encodes m, prefixed by a byte that identifies its kind.
 func EncodeMessage(m Message) []byte { return encodeAsIs(fold(m)) }
 
-// EncodeUnfolded is like EncodeMessage, but lists tasks individually.
-//
-// Deprecated: Every supported release reads spans. Use EncodeMessage.
-func EncodeUnfolded(m Message) []byte { return encodeAsIs(m) }
-
 // encodeAsIs encodes m without folding its tasks into spans.
 func encodeAsIs(m Message) []byte {
 	if d, ok := m.(*Done); ok {

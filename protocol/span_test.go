@@ -30,7 +30,7 @@ func TestTasksArriveInTheirOrderInBothForms(t *testing.T) {
 			tasks = append(tasks, Key{Stage: n / 4, Index: n % 4})
 		}
 		for _, m := range naming(t, tasks) {
-			for _, frame := range [][]byte{EncodeMessage(m), EncodeUnfolded(m)} {
+			for _, frame := range [][]byte{EncodeMessage(m), encodeAsIs(m)} {
 				if got, err := DecodeMessage(frame); err != nil || !reflect.DeepEqual(got, m) {
 					r.Fatalf("%+v decodes as %+v, %v", m, got, err)
 				}
@@ -53,7 +53,7 @@ func TestSpansAreBounded(t *testing.T) {
 		{{Count: 0}}, {{Count: -1}}, {{Count: math.MaxInt}}, {{Count: MaxClaims}, {Count: 1}},
 		{{From: MaxTasks - 1, Count: 2}}, {{From: math.MaxInt, Count: 2}}, {{From: -1, Count: 2}}, {{Stage: MaxStages, Count: 1}},
 	} {
-		if _, err := DecodeMessage(EncodeUnfolded(&Release{Job: link("job"), Folded: Folded{spans}})); !errors.Is(err, ErrBounds) {
+		if _, err := DecodeMessage(encodeAsIs(&Release{Job: link("job"), Folded: Folded{spans}})); !errors.Is(err, ErrBounds) {
 			t.Errorf("%v: %v", spans, err)
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/scheduler/internal/lists"
 )
 
 // simLab extends the simulator to a lab, whose nodes sleep, travel and start without a network, and whose scripts
@@ -253,7 +254,7 @@ func (n *simNode) Holds(result protocol.CID) bool {
 // reopen undoes end.
 func (n *simNode) reopen() {
 	n.ended = false
-	n.reconciler.Forget(n.s.job)
+	n.catalog.reopen()
 	n.announce()
 	n.spread(protocol.Reopened)
 }
@@ -280,19 +281,18 @@ func (n *simNode) amend(was *protocol.Fact) {
 		if end != was {
 			n.spread(end.Kind)
 		}
-		n.reconciler.Set(n.s.job, n.s.m.Copies, n.coordinator.Ending().Version())
-		n.reconciler.SetVoidable(n.s.job, end.Voidable())
+		n.catalog.end(n.coordinator.Ending().Version(), end.Voidable())
 	}
 }
 
 // reconcile compares the end of the job with the coordinators that are due, as a node's catalog does. Outside a lab,
 // it only resolves different ends: a coordinator whose job is still open must learn of the end without this help.
 func (n *simNode) reconcile() {
-	n.reconciler.SetMembers(n.s.storing(n.view))
-	n.reconciler.SetPortables(n.s.portables())
-	due := n.reconciler.Due(n.now())
+	members, version := n.s.storing(n.view), n.catalog.version
+	coordinators := n.s.portables().Stewards(n.s.job, n.s.m.Copies, members)
+	due := n.catalog.due(n.now(), members, lists.Without(coordinators, n.id))
 	for _, id := range n.s.ids {
-		if len(due[id]) == 0 {
+		if !slices.Contains(due, id) {
 			continue
 		}
 		n.s.call(n, id, func(ok bool) {
@@ -301,8 +301,8 @@ func (n *simNode) reconcile() {
 			case n.s.lab == nil && !x.ended:
 			case x.plan == nil: // as repair would
 				n.s.send(n, id, n.plan.Ledger.Announce(false, true))
-			case x.ended && x.coordinator.Ending().Version() == due[id][0].Digest:
-				n.reconciler.Agreed(id, due[id][0])
+			case x.ended && x.coordinator.Ending().Version() == version:
+				n.catalog.agree(id, version)
 			default:
 				n.amend(n.plan.Ended())
 				n.perform(n.coordinator.Ending().Announce(id, within(n.coordinator.Stewards(), n.id), true))

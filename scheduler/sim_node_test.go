@@ -41,7 +41,7 @@ type simNode struct {
 	coordinator *Steward
 	worker      *Worker
 	courier     *Courier
-	reconciler  *Reconciler
+	catalog     simCatalog
 	clock       *Clock
 	lies        time.Duration // the error in the times that it reports
 	ended       bool
@@ -121,7 +121,8 @@ func (n *simNode) boot() {
 	n.worker, n.courier = NewWorkerWith(n.has(), rand.New(rand.NewPCG(n.s.seed, uint64(n.index)+100*n.starts+50))), NewCourier(1000*n.starts)
 	n.checking, n.running = map[protocol.Key]bool{}, map[protocol.Key]bool{}
 	n.clock, n.spans = NewClock(), map[protocol.Key]*simSpan{}
-	n.awake, n.sighted, n.reconciler = n.now(), map[peer.ID]time.Time{}, NewReconciler(n.id)
+	n.awake, n.sighted = n.now(), map[peer.ID]time.Time{}
+	n.catalog = simCatalog{}
 	n.look()
 	if len(n.disk.receipts)+len(n.disk.facts) > 0 {
 		n.know()
