@@ -14,9 +14,6 @@ import (
 
 // displayed returns a job as the page shows it.
 func displayed(j api.JobStatus) api.JobStatus {
-	if j.Cause == "" && overview.WaitsAsPlanned(j.Cause, j.Waiting) {
-		j.Cause = protocol.CauseDependency
-	}
 	j.Waiting = overview.WithoutJobIDs(j.Waiting)
 	if j.Cause == protocol.CauseDependency { // any other error may quote a program
 		j.Error = overview.WithoutJobIDs(j.Error)

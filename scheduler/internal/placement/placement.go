@@ -25,9 +25,6 @@ const (
 	maxPlacementRounds = 8
 	// maxSourcesNamed bounds the sources listed in one copy request.
 	maxSourcesNamed = protocol.MaxCopies
-	// shortHedgeDelay replaces timing.HedgeDelay after an inline copy has timed out. Sending another small
-	// copy is cheaper than waiting again.
-	shortHedgeDelay = 50 * time.Millisecond
 )
 
 // Placement copies DAGs or single blocks to enough live nodes and verifies the copies. A copy of a
@@ -48,11 +45,7 @@ type Placement struct {
 	// scattered reports whether a root's blocks may be spread over several nodes, with no complete
 	// copy on any of them. If it is set, copy requests list every node as a source.
 	scattered bool
-	last      bool    // this is the second placement of a Settlement
-	from      peer.ID // the node that holds all roots and sends them inline
-	opening   bool    // the inline copies are in flight, and no inventory was requested yet
-	some      bool    // only some nodes were asked for their inventory
-	waited    bool    // an inline copy timed out
+	last      bool // this is the second placement of a Settlement
 
 	spared     peer.ID // see Spare
 	relays     []peer.ID
@@ -118,10 +111,6 @@ func NewGathering(key string, roots []protocol.CID, want int, alive, storing []p
 	return p
 }
 
-// SendFrom makes the placement start with the copies instead of an inventory. The node from must
-// hold all roots, which must be small enough to send inline.
-func (p *Placement) SendFrom(from peer.ID) { p.from = from }
-
 // Doubt marks nodes that have just timed out. They are asked like the others and count if they
 // reply, but the placement does not wait for them while others are available.
 func (p *Placement) Doubt(ids []peer.ID) {
@@ -171,12 +160,8 @@ func (p *Placement) Tick(now time.Time) []effect.Effect {
 		p.ended = true
 		p.why = p.whyNoCopies()
 		return nil
-	case p.round == 0 && p.from != "":
-		return p.sendInline(now, copies)
 	case p.round == 0:
 		return p.ask(now)
-	case p.opening:
-		return p.afterInline(now, copies)
 	case p.reaches(now, copies, p.verified):
 		p.ended, p.why = true, ""
 		return nil
@@ -191,32 +176,8 @@ func (p *Placement) Tick(now time.Time) []effect.Effect {
 	if len(out) > 0 || p.outstanding() {
 		return out
 	}
-	if p.some {
-		return p.askAll(now)
-	}
 	p.ended = !p.willRetry()
 	return nil
-}
-
-// sendInline sends the roots inline to the first nodes in rank order.
-func (p *Placement) sendInline(now time.Time, copies int) []effect.Effect {
-	p.opening, p.some, p.round = true, true, 1
-	var out []effect.Effect
-	for _, n := range p.order {
-		if !n.usable() || copies == 0 {
-			continue
-		}
-		if !n.doubted {
-			copies--
-		}
-		p.startCopying(now, n, map[int]bool{})
-		for i := range p.roots {
-			n.copying[i] = true
-		}
-		n.holds = make([]bool, len(p.roots))
-		out = append(out, p.request(n, effect.AskHold, p.roots, []peer.ID{p.from}))
-	}
-	return out
 }
 
 // startCopying records that a node has been asked to copy some roots.
@@ -224,31 +185,6 @@ func (p *Placement) startCopying(now time.Time, n *placementNode, roots map[int]
 	n.copying = roots
 	n.asked = now
 	n.until = now.Add(p.hedgeDelay)
-}
-
-// afterInline verifies the inline copies once all have succeeded. If a node times out or refuses,
-// it starts over with an inventory.
-func (p *Placement) afterInline(now time.Time, copies int) []effect.Effect {
-	if p.reaches(now, copies, p.reported) {
-		p.opening = false
-		return p.ask(now)
-	}
-	for _, n := range p.order {
-		if n.refused || n.late(now) {
-			p.waited = !n.refused
-			return p.askAll(now)
-		}
-	}
-	if !p.outstanding() { // a node is gone
-		return p.askAll(now)
-	}
-	return nil
-}
-
-// askAll starts over by asking all nodes what they hold.
-func (p *Placement) askAll(now time.Time) []effect.Effect {
-	p.opening, p.some, p.from, p.round = false, false, "", 0
-	return p.ask(now)
 }
 
 // ask starts a round of inventory requests. The first round goes to all nodes, and later rounds
@@ -277,13 +213,9 @@ func (p *Placement) ask(now time.Time) []effect.Effect {
 
 // awaits reports whether an inventory request is outstanding and not yet overdue.
 func (p *Placement) awaits(now time.Time) bool {
-	timeout := p.hedgeDelay
-	if p.waited && p.round == 1 {
-		timeout = shortHedgeDelay
-	}
 	return slices.ContainsFunc(p.order, func(n *placementNode) bool {
 		replyExpected := n.open > 0 && !n.doubted && !n.gone
-		return replyExpected && now.Sub(n.asked) < timeout
+		return replyExpected && now.Sub(n.asked) < p.hedgeDelay
 	})
 }
 

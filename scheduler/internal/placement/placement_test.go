@@ -119,29 +119,6 @@ func TestPlacementHedges(t *testing.T) {
 	}
 }
 
-// TestInlineCopiesWaitOnce has several nodes hang, one of which is sent an inline copy. Together
-// they must cost one timeout, and the copies must go to the next nodes in rank order.
-func TestInlineCopiesWaitOnce(t *testing.T) {
-	ids := rendezvous.Rank("key", effecttest.Peers(8))
-	holds := map[peer.ID]bool{}
-	p := NewPlacement("key", []protocol.CID{someRoot}, 3, ids, ids)
-	p.SendFrom(ids[0])
-	took := effecttest.Play(p, noon, func(a effect.Ask, _ time.Time) (effect.Reply, time.Duration) {
-		rank := slices.Index(ids, a.To)
-		if rank == 1 || rank == 3 {
-			return effect.Reply{}, 0
-		}
-		holds[a.To] = holds[a.To] || a.Question == effect.AskHold
-		return effecttest.HeldReply(a, 1, holds[a.To]), time.Duration(10-rank) * time.Millisecond
-	})
-	if r := p.Result(); !r.Enough() || !slices.Equal(r.All, []peer.ID{ids[0], ids[2], ids[4]}) {
-		t.Errorf("placed %+v", r)
-	}
-	if took > timing.HedgeDelay*3/2 {
-		t.Errorf("it took %s", took)
-	}
-}
-
 // TestDoubtedNodeIsNotAwaited has the first coordinator hang. The submitter has already waited for
 // it before turning to the second.
 func TestDoubtedNodeIsNotAwaited(t *testing.T) {
@@ -157,7 +134,7 @@ func TestDoubtedNodeIsNotAwaited(t *testing.T) {
 		holds[a.To] = holds[a.To] || a.Question == effect.AskHold
 		return effect.Reply{Ask: a, Boot: 1, Held: slices.Repeat([]bool{holds[a.To]}, len(a.Roots))}, time.Millisecond
 	})
-	if c.Failed() != "" || c.Copies() != 3 || took >= shortHedgeDelay {
+	if c.Failed() != "" || c.Copies() != 3 || took >= 50*time.Millisecond {
 		t.Errorf("%d copies after %s; %s", c.Copies(), took, c.Failed())
 	}
 }
@@ -166,7 +143,6 @@ func TestDoubtedNodeIsNotAwaited(t *testing.T) {
 func TestDoubtCostsNoCopy(t *testing.T) {
 	ids := effecttest.Peers(3)
 	p := NewPlacement("key", []protocol.CID{someRoot}, 3, ids, ids)
-	p.SendFrom(ids[1])
 	p.Doubt(ids[:1])
 	effecttest.Play(p, noon, func(a effect.Ask, _ time.Time) (effect.Reply, time.Duration) {
 		if a.To == ids[0] {

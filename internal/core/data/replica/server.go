@@ -50,7 +50,7 @@ func NewServer(service *Service, ledgers Ledgers, shortage func() *protocol.Shor
 	w := service.cluster.Wire
 	rpc.Handle(w, protocol.HoldCall, func(ctx context.Context, from peer.ID, q *protocol.Hold) (*protocol.PlainAnswer, error) {
 		err := s.hold(ctx, from, q)
-		if err == nil && !isSmallCommit(q) {
+		if err == nil {
 			err = s.flushInputs(q.For, q.Leases)
 		}
 		return &protocol.PlainAnswer{Answerer: service.Room()}, err
@@ -173,10 +173,6 @@ func (s *Server) flushInputs(job protocol.CID, leases []protocol.SegmentLease) e
 	}
 	return s.flush()
 }
-
-// isSmallCommit reports whether a request carries a job's inputs with its manifest. One flush is enough for those,
-// when they are confirmed. Larger copies are also flushed before, because a slow confirmation causes further copies.
-func isSmallCommit(q *protocol.Hold) bool { return len(q.Sent) > 1 }
 
 // check reports which items this node holds. A shuffle in scratch files ends with its job, so it
 // counts as the result of a task, but not as content that must last.

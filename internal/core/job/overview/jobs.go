@@ -9,16 +9,12 @@ package overview
 
 import (
 	"regexp"
-	"strings"
 
 	"github.com/meshnode/meshnode/protocol"
 )
 
 // WaitsAsPlanned reports whether a job waits for what its submitter has asked for: a time, or another job.
 func WaitsAsPlanned(cause protocol.Cause, waiting string) bool {
-	if cause == "" { // the coordinator runs an earlier release, which has no start times
-		return strings.HasPrefix(waiting, "it waits for job ") && strings.Contains(waiting, " to finish")
-	}
 	return waiting != "" && (cause == protocol.CauseStartTime || cause == protocol.CauseDependency)
 }
 

@@ -20,8 +20,6 @@ func TestWaitsAsPlanned(t *testing.T) {
 		{protocol.CauseStartTime, "any words", true},
 		{protocol.CauseDependency, "", false}, // the job has failed
 		{protocol.CauseOther, "it waits for job x, which no live node knows", false},
-		{"", `it waits for job x ("train") to finish, and for 2 more`, true},
-		{"", "it waits for job x, which no live node knows", false},
 	} {
 		if got := WaitsAsPlanned(c.cause, c.waiting); got != c.want {
 			t.Errorf("%+v: got %v", c, got)

@@ -57,17 +57,10 @@ func (w *funcWorker) Call(call []byte) ([]byte, error) {
 		return mapfunc.Refusal(err)
 	case b.Reply == nil:
 		return mapfunc.Refusal(fmt.Errorf("the function %q cannot answer calls, because MapFunc did not make it", name))
-	case int64(len(b.Reply)) > w.maxReply():
-		return mapfunc.Refusal(fmt.Errorf("the values of one call have %d bytes; the limit is %d", len(b.Reply), w.maxReply()))
+	case int64(len(b.Reply)) > protocol.MaxReply:
+		return mapfunc.Refusal(fmt.Errorf("the values of one call have %d bytes; the limit is %d", len(b.Reply), protocol.MaxReply))
 	}
 	return b.Reply, nil
-}
-
-func (w *funcWorker) maxReply() int64 {
-	if w.engage.Level < protocol.LevelCalls {
-		return protocol.MaxCall
-	}
-	return protocol.MaxReply
 }
 
 func (w *funcWorker) lend(waits bool) {

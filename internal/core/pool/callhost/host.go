@@ -9,7 +9,6 @@ import (
 	"errors"
 	"log/slog"
 	"path/filepath"
-	"slices"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -197,9 +196,6 @@ func (h *Host) admit(from peer.ID, e *protocol.Engage) error {
 	self.NoSubmit = !c.HasRole(c.ID(), protocol.RoleSubmit)
 	if why := self.Can(withConfinement(needsOf(&e.Program, e.Reserve), e.Confinement)); why != "" {
 		return &calls.RefusedError{Text: why}
-	}
-	if len(e.Reserve.Mounts) == 0 && slices.Contains(e.Reserve.Labels, protocol.LabelMounts) {
-		return &calls.RefusedError{Text: "the caller's node runs an earlier release, and dropped the pool's mounts; update that node"}
 	}
 	if from != c.ID() && !c.HasRole(from, protocol.RoleSubmit) { // open has checked this node's own sessions
 		return &calls.RefusedError{Text: "the caller's membership lacks the role submit"}

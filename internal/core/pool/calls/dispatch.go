@@ -106,11 +106,7 @@ func (s *Session) assign(now time.Time, w *worker, c *call) {
 	w.assigned = append(w.assigned, c)
 	w.bytes += len(c.body)
 	w.sent++
-	if w.readsHeaders {
-		w.out.Post(KindCall, c.header, c.body)
-	} else {
-		w.out.Post(KindCall, c.body)
-	}
+	w.out.Post(KindCall, c.header, c.body)
 }
 
 // startWorkers starts workers until there are want of them or the capacity is reached.

@@ -44,7 +44,7 @@ const (
 	readSize = 64 << 10
 )
 
-// readsHeaders is the body of kindReady from a node that accepts a header before a call. Earlier releases send none.
+// readsHeaders is the body of kindReady. Without it, a caller of 0.6.0 would send no header before a call.
 var readsHeaders = []byte{1}
 
 // ReadFrame reads a frame that may hold a call.

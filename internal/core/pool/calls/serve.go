@@ -111,7 +111,7 @@ func Serve(ctx context.Context, stream io.ReadWriter, from peer.ID, h Host) erro
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	p := &workerServer{out: frame.NewOutbox(), cancel: cancel, wake: make(chan struct{}, 1), callerUrges: e.Urges, callerLevel: e.Level}
+	p := &workerServer{out: frame.NewOutbox(), cancel: cancel, wake: make(chan struct{}, 1), callerUrges: e.Urges}
 	var others sync.WaitGroup
 	defer others.Wait()
 	defer p.out.Close()
@@ -160,7 +160,6 @@ type workerServer struct {
 	urged       atomic.Bool // the caller's last kindUrge
 	canPreempt  bool        // the last kindCanPreempt; used only by work
 	callerUrges bool        // see protocol.Engage
-	callerLevel protocol.Level
 
 	mu    sync.Mutex // guards all below
 	queue [][]byte   // calls that have not started
@@ -421,8 +420,4 @@ func (p *workerServer) Logged(text []byte) { p.out.Offer(kindLog, text) }
 func (p *workerServer) Messaged(body []byte) error { return p.out.Send(KindMessage, body) }
 
 // Waits implements Observer.
-func (p *workerServer) Waits() {
-	if p.callerLevel >= protocol.LevelCalls {
-		p.out.Post(kindWaits)
-	}
-}
+func (p *workerServer) Waits() { p.out.Post(kindWaits) }

@@ -210,7 +210,7 @@ func (s *Session) Call(id uint64, body []byte) error { return s.request(id, Requ
 // Request is a call to a Go function.
 type Request struct {
 	Body   []byte
-	Header protocol.CallHeader // workers of earlier releases do not get it
+	Header protocol.CallHeader
 	// Avoid lists the nodes on which the call's items have failed. Such a call goes before all others.
 	Avoid []peer.ID
 	// Continues means that the call has the items that a reply has left out. It must be made while that reply is delivered.

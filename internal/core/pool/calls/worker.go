@@ -2,7 +2,6 @@ package calls
 
 import (
 	"bufio"
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -24,23 +23,22 @@ type worker struct {
 	stop    context.CancelFunc // closes its stream
 	borrows bool               // see Options.Borrow
 
-	ready        bool // accepts calls
-	started      bool // has been ready at least once
-	prepared     bool // has answered the session's first call
-	paused       bool // is waiting for a slot
-	canPreempt   bool // see kindCanPreempt
-	urged        bool // see kindUrge
-	recalling    bool // was asked to return the calls that have not started
-	retired      bool // its node gets no more calls
-	suspected    bool // its node has stopped answering; see suspect.go
-	readsHeaders bool
-	evicted      bool // is retired because its node was paused
-	assigned     []*call
-	bytes        int           // total size of the assigned calls
-	sent         uint64        // calls sent, minus those returned
-	since        time.Time     // when it started its current call
-	avgDuration  time.Duration // moving average of a call's duration
-	replies      int
+	ready       bool // accepts calls
+	started     bool // has been ready at least once
+	prepared    bool // has answered the session's first call
+	paused      bool // is waiting for a slot
+	canPreempt  bool // see kindCanPreempt
+	urged       bool // see kindUrge
+	recalling   bool // was asked to return the calls that have not started
+	retired     bool // its node gets no more calls
+	suspected   bool // its node has stopped answering; see suspect.go
+	evicted     bool // is retired because its node was paused
+	assigned    []*call
+	bytes       int           // total size of the assigned calls
+	sent        uint64        // calls sent, minus those returned
+	since       time.Time     // when it started its current call
+	avgDuration time.Duration // moving average of a call's duration
+	replies     int
 }
 
 // accepts reports whether the worker can be given c, either to start now or pipelined.
@@ -121,7 +119,6 @@ func (s *Session) readFrames(w *worker, in *bufio.Reader) error {
 			if w.started || !w.retired { // otherwise it is being relocated
 				w.ready, w.started, w.paused = true, true, false
 			}
-			w.readsHeaders = bytes.Equal(body, readsHeaders)
 			s.assignFirstCall(w)
 			s.dispatch()
 			s.mu.Unlock()

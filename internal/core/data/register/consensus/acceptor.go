@@ -41,8 +41,6 @@ func (a *Acceptor) Serve(from Sender, q *Request) (*Response, error) {
 	switch {
 	case isMove && (q.Config == nil || !mayMove):
 		return nil, fmt.Errorf("node %s may not move a register", from.ID)
-	case q.Op == OpSupport:
-		return &Response{}, nil
 	case q.Op == OpCreate:
 		if a.Record == nil {
 			a.replace(&Record{Config: First(from.ID, nil)})

@@ -23,7 +23,6 @@ const (
 	OpDelete  scheduler.Question = "delete"  // never vote in this epoch again
 	OpStatus  scheduler.Question = "status"  // like look, without the entry
 	OpLocate  scheduler.Question = "locate"  // return the newest Config that you know
-	OpSupport scheduler.Question = "support" // do nothing; ae114bf3 and f4779dd9 ask this before they move a register
 	OpReserve scheduler.Question = "reserve" // create an idle record if you have none, and return its seat
 	OpInstall scheduler.Question = "install" // begin to vote in this epoch, with this entry
 	OpRetire  scheduler.Question = "retire"  // drop any earlier epoch, because a majority has installed this one
