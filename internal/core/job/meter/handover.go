@@ -1,10 +1,8 @@
 package meter
 
 import (
-	"bytes"
 	"cmp"
 	"context"
-	"crypto/sha256"
 	"errors"
 	"fmt"
 	"slices"
@@ -16,6 +14,7 @@ import (
 	"github.com/meshnode/meshnode/internal/base/lifetime"
 	"github.com/meshnode/meshnode/internal/core/net/rpc"
 	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/scheduler"
 )
 
 const (
@@ -172,15 +171,7 @@ func (r *Reporter) spread(id peer.ID, send func(to peer.ID) error) error {
 // with the portable nodes last.
 func (r *Reporter) holders(id peer.ID) []peer.ID {
 	ids := slices.DeleteFunc(r.Cluster.Others(r.Cluster.Storing()), func(other peer.ID) bool { return other == id })
-	rank := func(holder peer.ID) []byte {
-		sum := sha256.Sum256([]byte(id + holder))
-		if r.Cluster.Portable(holder) {
-			return append([]byte{1}, sum[:]...)
-		}
-		return append([]byte{0}, sum[:]...)
-	}
-	slices.SortFunc(ids, func(a, b peer.ID) int { return bytes.Compare(rank(a), rank(b)) })
-	return ids
+	return r.Cluster.PortableCoordinators().Last(scheduler.Rank(string(id), ids))
 }
 
 // send sends some days of a node's record, and its stamp with the last of them.
