@@ -86,8 +86,9 @@ func (v variedNode) FindJobs(ctx context.Context, q api.JobQuery) (api.JobList, 
 	list, err := v.fakeNode.FindJobs(ctx, q)
 	id := func(name string) protocol.CID { return protocol.NewCID(protocol.CodecDagCBOR, []byte(name)) }
 	list.Jobs = append(list.Jobs,
-		api.JobStatus{ // as a coordinator of an earlier release describes it
+		api.JobStatus{
 			Job: waitingJob, Name: "report", State: protocol.StatePending, Waiting: fmt.Sprintf(`it waits for job %s ("train") to finish`, job),
+			Cause: protocol.CauseDependency,
 		},
 		api.JobStatus{
 			Job: id("nightly"), Name: "nightly", State: protocol.StateRunning, Waiting: "it waits until", Cause: protocol.CauseStartTime,

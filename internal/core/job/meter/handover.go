@@ -26,7 +26,7 @@ const (
 	retryDelay = time.Minute
 )
 
-var errNoStorage = errors.New("no other storing node of this release is online")
+var errNoStorage = errors.New("no other storing node is online")
 
 var keepCall = protocol.Call[keepRequest, keepResponse]{Number: 118, Name: "keep hours"}
 

@@ -88,8 +88,8 @@ func TestOnlyAJobThatNeedsSuccessCannotFollowAService(t *testing.T) {
 	}
 }
 
-// Offers and steals both go by Node.Can, and no earlier release has the label.
-func TestEarlierReleaseCannotRunAReplica(t *testing.T) {
+// Offers and steals both go by Node.Can.
+func TestNodeWithoutAccessCannotRunAReplica(t *testing.T) {
 	m := jobtest.Service(protocol.Access{})
 	applyAccess(m)
 	needs := scheduler.NeedsOf(m, 0)
