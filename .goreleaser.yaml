@@ -19,7 +19,7 @@ builds:
 archives:
   - formats: [tar.gz]
     wrap_in_directory: true
-    files: [LICENSE, README.md, docs]
+    files: [LICENSE, README.md, CHANGELOG.md, docs]
 
 nfpms:
   - formats: [deb]

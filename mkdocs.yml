@@ -51,6 +51,7 @@ extra:
     reference/http-api.md: 0.5
     reference/json.md: 0.5
     benchmarks.md: 0.7
+    changelog.md: 0.5
     contributing.md: 0.5
     methods.md: 0.5
     design/*: 0.4
@@ -164,6 +165,7 @@ nav:
           - reference/limits.md
           - reference/json.md
           - reference/http-api.md
+  - Changelog: changelog.md
   - Benchmarks:
       - benchmarks.md
       - methods.md

@@ -20,7 +20,12 @@ HERE = Path(__file__).resolve().parent
 ROOT = HERE.parent.parent
 
 # The pages outside docs/, and their places in the site.
-ROOT_PAGES = {"README.md": "index.md", "CONTRIBUTING.md": "contributing.md", "bench/METHODS.md": "methods.md"}
+ROOT_PAGES = {
+    "README.md": "index.md",
+    "CHANGELOG.md": "changelog.md",
+    "CONTRIBUTING.md": "contributing.md",
+    "bench/METHODS.md": "methods.md",
+}
 
 # The scripts that the theme would otherwise load from another host, and their files in node_modules.
 MERMAID = "assets/mermaid.js"

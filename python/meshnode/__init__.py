@@ -68,7 +68,7 @@ if TYPE_CHECKING:
         Semaphore as Semaphore,
     )
 
-__version__ = "0.6.0"
+__version__ = "0.7.0"
 
 # Names are imported on first use, which halves the time that a worker takes to start.
 _EXPORTS = {
