@@ -147,6 +147,9 @@ func (s *Seen) SignManifest(m Manifest, key crypto.PrivKey) ([]byte, error) {
 	if m.Version < ManifestSHA || m.Version > maxManifestVersion {
 		return nil, fmt.Errorf("%w: version %d cannot be written", ErrManifest, m.Version)
 	}
+	if m.Policy.Memo {
+		m.Version = m.memoVersion()
+	}
 	signed, err := s.sign(domainManifest, Encode(m), key)
 	if err != nil {
 		return nil, err

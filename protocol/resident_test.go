@@ -6,6 +6,7 @@ import (
 )
 
 func TestStagesOfReleasedJobsAreRestored(t *testing.T) {
+	_, submitter := testKey(t, 1)
 	binary := Program{Kind: Binary, Module: link("exe"), Func: "f", Platform: "linux/amd64"}
 	stub := binary
 	stub.Kind, stub.Command = Exec, "exit 1"
@@ -21,7 +22,7 @@ func TestStagesOfReleasedJobsAreRestored(t *testing.T) {
 		},
 	} {
 		for _, stage := range []Stage{c.current, c.released} {
-			m, err := readManifest(Encode(Manifest{Version: ManifestVersion, Stages: []Stage{stage}}))
+			m, err := readManifest(Encode(Manifest{Version: ManifestVersion, Submitter: submitter, Stages: []Stage{stage}}))
 			if err != nil || !reflect.DeepEqual(m.Stages, []Stage{c.current}) {
 				t.Errorf("%s: the stages arrive as %+v, %v", name, m.Stages, err)
 			}
