@@ -80,7 +80,7 @@ func (s *sim) noteState(st *Steward, now time.Time) {
 func mix(sum, x uint64) uint64 { return (sum ^ x ^ sum>>29) * 0x9e3779b97f4a7c15 }
 
 // digest adds a value to a sum. It ignores addresses, the order of maps, the packages of types and the fields
-// that are zero, so a new field that no scenario sets changes no trace.
+// that are zero, so adding or removing a field that no scenario sets changes no trace.
 func digest(sum uint64, v reflect.Value) uint64 {
 	switch kind := v.Kind(); {
 	case !v.IsValid() || v.IsZero():
@@ -95,7 +95,7 @@ func digest(sum uint64, v reflect.Value) uint64 {
 	case kind == reflect.Struct:
 		for i := range v.NumField() {
 			if field := v.Field(i); !field.IsZero() && field.CanInterface() {
-				sum = digest(mix(sum, uint64(i)), field)
+				sum = digest(digestText(sum, v.Type().Field(i).Name), field)
 			}
 		}
 	case kind == reflect.Slice || kind == reflect.Array:
