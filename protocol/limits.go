@@ -154,10 +154,6 @@ const (
 	DoneFlush = 20 * time.Millisecond
 	// AckEvery is how long a coordinator batches acknowledgments.
 	AckEvery = 100 * time.Millisecond
-	// AgingStep is the head start that releases before 0.6.0 give a task for each level of its priority.
-	//
-	// Deprecated: Priority is strict.
-	AgingStep = 10 * time.Second
 	// RunFor is the default limit on a job's run time, and KeepFor is how long its result is
 	// retained after that.
 	RunFor  = 24 * time.Hour
@@ -170,16 +166,7 @@ const (
 const (
 	// JobProtocol carries the one-way job messages. See Message.
 	JobProtocol = "/meshnode/job/3"
-	// EarlyProtocol is never opened. A node lists it to say that it understands Manifest.Early.
-	EarlyProtocol = "/meshnode/early/1"
-	// CoordinatedProtocol is never opened either. A node lists it to say that it reads ManifestCoordinated.
-	CoordinatedProtocol = "/meshnode/manifest/7"
-	// SegmentProtocol is never opened either. A node lists it to say that it honors a SegmentLease.
-	SegmentProtocol = "/meshnode/segment/1"
-	// SpaceProtocol is never opened either. A node lists it to say that it honors a SpaceClass, and that a
-	// collection never removes the result of a task that is about to be reported.
-	SpaceProtocol = "/meshnode/space/1"
-	// LastingLoadProtocol has no streams. A node lists it to say that it keeps an idle member's load report.
+	// LastingLoadProtocol has no streams. A node lists it once it keeps an idle member's load report.
 	LastingLoadProtocol = "/meshnode/load/1"
 	// MarkProtocol distributes the members' marks.
 	MarkProtocol = "/meshnode/mark/1"
@@ -187,13 +174,9 @@ const (
 	PeopleProtocol = "/meshnode/people/1"
 	// AccessProtocol carries SSH to a running script.
 	AccessProtocol = "/meshnode/access/1"
-	// JobProtocol2 carried the messages of JobProtocol without spans.
-	//
-	// Deprecated: No node opens or accepts it. Use JobProtocol.
-	JobProtocol2 = "/meshnode/job/2"
 	// CallProtocol carries one RPC on each stream.
 	CallProtocol = "/meshnode/call/1"
-	// CallProtocol2 carries many RPCs on one stream. The releases ae114bf3 and f4779dd9 lack it.
+	// CallProtocol2 carries many RPCs on one stream.
 	CallProtocol2 = "/meshnode/call/2"
 	// BlockProtocol transfers blocks.
 	BlockProtocol = "/meshnode/block/1"
@@ -209,13 +192,6 @@ const (
 	RollProtocol = "/meshnode/roll/1"
 	// RemovalProtocol distributes removals from the mesh.
 	RemovalProtocol = "/meshnode/removal/1"
-	// PoolProtocol is never opened. A node lists it because the releases ae114bf3 and f4779dd9 send no pool
-	// calls to a node that does not.
-	PoolProtocol = "/meshnode/pool/1"
-	// PipeProtocol carried the bytes of PipeProtocol2 in a stream that ended with its connection.
-	//
-	// Deprecated: No node opens or accepts it. Use PipeProtocol2.
-	PipeProtocol = "/meshnode/pipe/1"
 	// PoolProtocol2 carries pool calls and their replies, and PipeProtocol2 a byte stream between two programs.
 	// Their streams can continue on a new connection.
 	PoolProtocol2 = "/meshnode/pool/2"

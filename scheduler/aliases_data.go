@@ -48,9 +48,6 @@ func Stewards(job protocol.CID, copies int, members []peer.ID) []peer.ID {
 // Portables is a set of nodes that rank after all others. It may be nil.
 type Portables = rendezvous.Portables
 
-// HolderRanking says how a region ranks the holders of data. The zero value ranks all nodes alike.
-type HolderRanking = rendezvous.HolderRanking
-
 // SegmentBucket returns the bucket of a piece.
 func SegmentBucket(piece protocol.CID) int { return rendezvous.SegmentBucket(piece) }
 
@@ -79,12 +76,6 @@ type (
 // NewCommit returns the commit of a job on node self, which must have the manifest.
 func NewCommit(job protocol.CID, roots []protocol.CID, want int, self peer.ID, alive, storing []peer.ID) *Commit {
 	return placement.NewCommit(job, roots, want, self, alive, storing)
-}
-
-// NewSmallCommit is like NewCommit for a closure that node self holds in full and that is small enough to be
-// sent inline with the requests. It is needed only while a node lacks protocol.FeatureSmallJobs; see NewCommitRound.
-func NewSmallCommit(job protocol.CID, roots []protocol.CID, want int, self peer.ID, alive, storing []peer.ID) *Commit {
-	return placement.NewSmallCommit(job, roots, want, self, alive, storing)
 }
 
 // CommitRound commits a small job in one round, in which each request carries all of the job.

@@ -23,7 +23,6 @@ type simNode struct {
 
 	up                       bool
 	starts                   uint64 // the number of boots, which is also the boot ID
-	outdated                 bool   // its release cannot read the job
 	portable                 bool
 	coordinates              bool // at the start
 	hangs                    time.Time
@@ -42,7 +41,7 @@ type simNode struct {
 	coordinator *Steward
 	worker      *Worker
 	courier     *Courier
-	reconciler  *Reconciler
+	catalog     simCatalog
 	clock       *Clock
 	lies        time.Duration // the error in the times that it reports
 	ended       bool
@@ -122,7 +121,8 @@ func (n *simNode) boot() {
 	n.worker, n.courier = NewWorkerWith(n.has(), rand.New(rand.NewPCG(n.s.seed, uint64(n.index)+100*n.starts+50))), NewCourier(1000*n.starts)
 	n.checking, n.running = map[protocol.Key]bool{}, map[protocol.Key]bool{}
 	n.clock, n.spans = NewClock(), map[protocol.Key]*simSpan{}
-	n.awake, n.sighted, n.reconciler = n.now(), map[peer.ID]time.Time{}, NewReconciler(n.id)
+	n.awake, n.sighted = n.now(), map[peer.ID]time.Time{}
+	n.catalog = simCatalog{}
 	n.look()
 	if len(n.disk.receipts)+len(n.disk.facts) > 0 {
 		n.know()
@@ -156,7 +156,7 @@ func (n *simNode) wake(slept time.Duration) {
 
 // know loads the job on this node, with any state on its disk.
 func (n *simNode) know() {
-	if n.plan != nil || n.lifeOver() || n.outdated {
+	if n.plan != nil || n.lifeOver() {
 		return
 	}
 	n.plan = NewPlan(n.s.job, n.s.m)
@@ -219,8 +219,7 @@ func (n *simNode) look() {
 		n.nodes = append(n.nodes, Node{
 			Boot: s.nodes[id].starts, Load: running + queued, ID: id, Slots: 2, Has: s.nodes[id].has(),
 			Draining: s.nodes[id].draining, Paused: s.nodes[id].paused, Rate: s.knownRate(), Capacity: s.nodes[id].capacity(),
-			Outdated: s.nodes[id].outdated, Portable: s.nodes[id].portable && s.mutation != allStationary,
-			RanksAlike: s.lab != nil && s.lab.ranksAlike,
+			Portable: s.nodes[id].portable && s.mutation != allStationary,
 		})
 	}
 	s.noteState(n.coordinator, n.now())

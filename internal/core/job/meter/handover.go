@@ -1,10 +1,8 @@
 package meter
 
 import (
-	"bytes"
 	"cmp"
 	"context"
-	"crypto/sha256"
 	"errors"
 	"fmt"
 	"slices"
@@ -16,6 +14,7 @@ import (
 	"github.com/meshnode/meshnode/internal/base/lifetime"
 	"github.com/meshnode/meshnode/internal/core/net/rpc"
 	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/scheduler"
 )
 
 const (
@@ -27,7 +26,7 @@ const (
 	retryDelay = time.Minute
 )
 
-var errNoStorage = errors.New("no other storing node of this release is online")
+var errNoStorage = errors.New("no other storing node is online")
 
 var keepCall = protocol.Call[keepRequest, keepResponse]{Number: 118, Name: "keep hours"}
 
@@ -122,7 +121,7 @@ func (r *Reporter) sendOwn(ctx context.Context, isFinal bool) error {
 		}
 	}
 
-	err = r.spread(ctx, r.Cluster.ID(), func(to peer.ID) error {
+	err = r.spread(r.Cluster.ID(), func(to peer.ID) error {
 		days := r.Meter.days()
 		if sent, hasCopy := r.sent[to]; hasCopy {
 			days = r.Meter.editedAfter(sent, days)
@@ -146,14 +145,14 @@ func (r *Reporter) passOn(ctx context.Context, id peer.ID) error {
 	if !ok {
 		return nil
 	}
-	return r.spread(ctx, id, func(to peer.ID) error { return r.send(ctx, to, id, record, record.days(), s) })
+	return r.spread(id, func(to peer.ID) error { return r.send(ctx, to, id, record, record.days(), s) })
 }
 
 // spread calls send with the nodes that should keep a node's record, until it has succeeded wantedCopies times. It fails
 // if it never has.
-func (r *Reporter) spread(ctx context.Context, id peer.ID, send func(to peer.ID) error) error {
+func (r *Reporter) spread(id peer.ID, send func(to peer.ID) error) error {
 	made, failure := 0, errNoStorage
-	for _, to := range r.holders(ctx, id) {
+	for _, to := range r.holders(id) {
 		if err := send(to); err != nil {
 			failure = err
 			continue
@@ -170,20 +169,9 @@ func (r *Reporter) spread(ctx context.Context, id peer.ID, send func(to peer.ID)
 
 // holders returns the other live nodes that can keep a node's record. Each record ranks them in its own stable order,
 // with the portable nodes last.
-func (r *Reporter) holders(ctx context.Context, id peer.ID) []peer.ID {
-	r.Cluster.Discover(ctx) // only its labels tell a member's level
-	ids := slices.DeleteFunc(r.Cluster.Others(r.Cluster.Storing()), func(other peer.ID) bool {
-		return other == id || !r.Cluster.AllHave(protocol.FeatureKeptHours, []peer.ID{other})
-	})
-	rank := func(holder peer.ID) []byte {
-		sum := sha256.Sum256([]byte(id + holder))
-		if r.Cluster.Portable(holder) {
-			return append([]byte{1}, sum[:]...)
-		}
-		return append([]byte{0}, sum[:]...)
-	}
-	slices.SortFunc(ids, func(a, b peer.ID) int { return bytes.Compare(rank(a), rank(b)) })
-	return ids
+func (r *Reporter) holders(id peer.ID) []peer.ID {
+	ids := slices.DeleteFunc(r.Cluster.Others(r.Cluster.Storing()), func(other peer.ID) bool { return other == id })
+	return r.Cluster.PortableCoordinators().Last(scheduler.Rank(string(id), ids))
 }
 
 // send sends some days of a node's record, and its stamp with the last of them.
