@@ -80,10 +80,6 @@ type Peer struct {
 	Portable bool `json:"portable"`
 	// Person is the member's owner, if it has one.
 	Person string `json:"person,omitempty"`
-	// Outdated reported a live storing member whose release could not coordinate every job.
-	//
-	// Deprecated: A node refuses such a member, and never sets this field.
-	Outdated bool `json:"outdated,omitempty"`
 	// LastSeen is the time of the last contact. It is nil for members of other regions.
 	LastSeen *time.Time `json:"last_seen"`
 	Conns    int        `json:"conns"` // open connections to the member

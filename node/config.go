@@ -8,8 +8,8 @@ import (
 	"github.com/meshnode/meshnode/internal/core"
 	"github.com/meshnode/meshnode/internal/core/net/mesh"
 	"github.com/meshnode/meshnode/internal/feature/commands"
-	"github.com/meshnode/meshnode/internal/feature/commands/released"
 	"github.com/meshnode/meshnode/internal/feature/restart"
+	"github.com/meshnode/meshnode/internal/feature/subprocess"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -73,7 +73,7 @@ type Config struct {
 
 	// Guests is a pool of child processes to share with other nodes in this process. A machine needs
 	// only one, sized for its cores. If it is nil, the node starts and stops its own.
-	Guests *released.Pool
+	Guests *subprocess.Pool
 	// Mounts, if set, returns the server for the mounts of commands. It is for the module's own program, so
 	// that others do not link FUSE. Any node can submit jobs with mounts.
 	Mounts func(*Node, *slog.Logger) commands.Mounter

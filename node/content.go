@@ -3,7 +3,6 @@ package node
 import (
 	"context"
 	"io"
-	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
@@ -39,11 +38,6 @@ type (
 // Progress may be nil.
 func (n *Node) Add(ctx context.Context, path string, progress Progress) (Added, error) {
 	return n.AddWith(ctx, path, PinOptions{}, progress)
-}
-
-// AddFor is like Add, but the pin expires after keep, unless that is 0.
-func (n *Node) AddFor(ctx context.Context, path string, keep time.Duration, progress Progress) (Added, error) {
-	return n.AddWith(ctx, path, PinOptions{Keep: keep}, progress)
 }
 
 // AddWith is like Add with options. It fails with ErrDiskFull if the mesh has no room.
@@ -102,13 +96,7 @@ func (n *Node) Pin(ctx context.Context, root protocol.CID, copies int) (Pin, err
 	return n.PinWith(ctx, root, PinOptions{Copies: copies})
 }
 
-// PinFor is like Pin, but the pin expires after keep, unless that is 0. It never shortens an existing
-// pin.
-func (n *Node) PinFor(ctx context.Context, root protocol.CID, copies int, keep time.Duration) (Pin, error) {
-	return n.PinWith(ctx, root, PinOptions{Copies: copies, Keep: keep})
-}
-
-// PinWith is like PinFor with options.
+// PinWith is like Pin with options. It never shortens an existing pin.
 func (n *Node) PinWith(ctx context.Context, root protocol.CID, o PinOptions) (Pin, error) {
 	return n.core.Content.Pin(ctx, root, o)
 }

@@ -24,7 +24,7 @@
 // Once it is ready, all methods of a Node are safe for concurrent use. A Node only adds features to the core and
 // forwards to their services; docs/design/architecture.md describes those.
 //
-// These are here only for compatibility: [Faults], Config.Faults, [Node.Kill], [Node.OnlyHere], [Node.EntriesHere] and
-// [Node.EndLeases], for which tests use package testnet; and [Node.AddFor] and [Node.PinFor], which [Node.AddWith] and
-// [Node.PinWith] include. Config.Guests, Config.Mounts and [Node.Tenants] serve only this module's own programs.
+// [Faults], Config.Faults, [Node.Kill], [Node.OnlyHere], [Node.EntriesHere] and [Node.EndLeases] are test hooks;
+// other programs' tests use package testnet. Config.Guests, Config.Mounts and [Node.Tenants] serve only this module's
+// own programs.
 package node

@@ -38,7 +38,7 @@ func (fs *featureSet) newCommands() *commands.Host {
 	case cfg.Faults.Shell != nil:
 		run = command.Simulator{Shell: cfg.Faults.Shell, Dir: cfg.Path(core.ScratchDir)}.Run
 	case fs.cfg.Guests != nil:
-		run = fs.cfg.Guests.Pool.Run
+		run = fs.cfg.Guests.Run
 	}
 	return commands.New(commands.Config{
 		Children:  launch.New(launch.Config{Run: run, Dir: cfg.Path(core.TasksDir), Memory: resource.NewBudget(cfg.Memory), Usage: c.Usage}),

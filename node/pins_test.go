@@ -18,7 +18,7 @@ func TestPinsExpire(t *testing.T) {
 		t.Helper()
 		path := filepath.Join(t.TempDir(), text)
 		must(t, os.WriteFile(path, []byte(text), 0o600))
-		added, err := n.AddFor(t.Context(), path, keep, nil)
+		added, err := n.AddWith(t.Context(), path, PinOptions{Keep: keep}, nil)
 		must(t, err)
 		return added
 	}
@@ -26,7 +26,7 @@ func TestPinsExpire(t *testing.T) {
 	if left := time.Until(short.Until); left < 59*time.Minute || left > 61*time.Minute {
 		t.Errorf("it is kept for %v, not an hour", left)
 	}
-	again, err := n.PinFor(t.Context(), longer.CID, 1, 3*time.Hour)
+	again, err := n.PinWith(t.Context(), longer.CID, PinOptions{Copies: 1, Keep: 3 * time.Hour})
 	must(t, err)
 	if once := add("longer", time.Hour); !once.Until.Equal(again.Until) {
 		t.Errorf("after a shorter add, the pin ends at %v, want %v", once.Until, again.Until)
@@ -65,7 +65,7 @@ func TestPinsExpire(t *testing.T) {
 	if err := n.Unpin(t.Context(), short.CID); !errors.Is(err, ErrNotPinned) {
 		t.Errorf("removing an expired pin: %v", err)
 	}
-	if _, err := n.PinFor(t.Context(), forever.CID, 1, -time.Hour); !errors.Is(err, ErrInput) {
+	if _, err := n.PinWith(t.Context(), forever.CID, PinOptions{Copies: 1, Keep: -time.Hour}); !errors.Is(err, ErrInput) {
 		t.Errorf("a negative duration: %v", err)
 	}
 }

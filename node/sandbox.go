@@ -3,7 +3,6 @@ package node
 import (
 	"fmt"
 
-	"github.com/meshnode/meshnode/internal/feature/commands/released"
 	"github.com/meshnode/meshnode/internal/feature/sandbox"
 	"github.com/meshnode/meshnode/internal/feature/sandbox/tenant"
 )
@@ -39,4 +38,4 @@ func (fs *featureSet) openSandbox() (err error) {
 
 // Tenants returns the members whose commands this node runs, or nil if it runs no commands. It is
 // for the module's own socket server.
-func (n *Node) Tenants() *released.Set { return (*released.Set)(n.features.tenants) }
+func (n *Node) Tenants() *tenant.Set { return n.features.tenants }

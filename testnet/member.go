@@ -19,7 +19,6 @@ import (
 
 	"github.com/meshnode/meshnode/internal/base/tuning"
 	"github.com/meshnode/meshnode/internal/core/net/simnet"
-	"github.com/meshnode/meshnode/internal/feature/commands/released"
 	"github.com/meshnode/meshnode/node"
 )
 
@@ -89,7 +88,7 @@ func (t *Net) nodeConfig(m *member, token string) node.Config {
 	cfg := node.Config{
 		Dir: m.dir, Name: m.name, Listen: []string{m.host.Listen()}, Join: token, Region: t.Region(m.num),
 		Slots:  cmp.Or(t.cfg.NodeSlots[m.num], t.cfg.Slots),
-		Labels: t.cfg.Labels[m.num], AllowExec: t.cfg.AllowExec, Funcs: t.cfg.Funcs, Guests: &released.Pool{Pool: t.subprocesses}, Testing: true, Quota: t.cfg.Quotas[m.num],
+		Labels: t.cfg.Labels[m.num], AllowExec: t.cfg.AllowExec, Funcs: t.cfg.Funcs, Guests: t.subprocesses, Testing: true, Quota: t.cfg.Quotas[m.num],
 		GPUs: t.cfg.GPUs[m.num], Portable: t.cfg.Portable[m.num], Majority: tuning.Of(&t.cfg.limits).Majority,
 		Faults: &node.Faults{
 			Transport: m.host.Transport, Brisk: t.cfg.Brisk, Crowd: t.competingNodes(), GreetRest: t.greetInterval(),

@@ -31,7 +31,7 @@ func Listen(n *node.Node, dir string, log *slog.Logger, more ...func(*http.Serve
 	s, err := localapi.Listen(dir, owner, log)
 	if err == nil && n.Tenants() != nil {
 		confined := tenants{node: n, dir: dir, owner: owner, members: n.Admitted}
-		confined.onlyForwards = !(*tenant.Set)(n.Tenants()).Confines()
+		confined.onlyForwards = !n.Tenants().Confines()
 		n.Tenants().Serve(func(t tenant.Tenant, dir string) (io.Closer, error) { return s.ListenAlso(dir, confined.handler(t)) })
 	}
 	return s, err
