@@ -10,17 +10,7 @@ import (
 	"github.com/meshnode/meshnode/protocol"
 )
 
-// BufferGetter is a Getter that can read local blocks straight into the caller's memory. A File uses
-// it for ReadLeaves.
-type BufferGetter interface {
-	Getter
-	// GetInto fills buf with a raw block of exactly that size, and verifies it there. It returns false if
-	// the caller should use Get, which knows the reason and starts the repair of a damaged block. The
-	// content of buf is then undefined. Other processes may read buf, but must be unable to write to it.
-	GetInto(ctx context.Context, c protocol.CID, buf []byte) bool
-}
-
-// GetInto implements BufferGetter, for block files and for leaves that are read in place.
+// GetInto implements unixfs.BufferGetter, for block files and for leaves that are read in place.
 func (s *Store) GetInto(ctx context.Context, c protocol.CID, buf []byte) bool {
 	return c.Defined() && !IsSmall(len(buf)) && s.integrity.readInto(ctx, c, buf)
 }

@@ -25,10 +25,3 @@ type DirEntry struct {
 func PutDirectory(ctx context.Context, p Putter, entries []DirEntry) (protocol.CID, error) {
 	return unixfs.PutEntries(ctx, dag.AdderFor(p), convert(entries, func(e DirEntry) unixfs.Entry { return unixfs.Entry(e) }))
 }
-
-// ListDirectory lists everything below a directory, with each parent before its entries. It may fail for
-// more entries than limit.
-func ListDirectory(ctx context.Context, g Getter, root protocol.CID, limit int) ([]DirEntry, error) {
-	entries, err := unixfs.Entries(ctx, g, root, limit)
-	return convert(entries, func(e unixfs.Entry) DirEntry { return DirEntry(e) }), err
-}

@@ -14,8 +14,7 @@
 //	file, err := storage.NewFile(ctx, store, root) // an io.Reader
 //
 // The names that matter are [Open], [Store], [Getter], [Putter], [Write], [Import], [NewFile], [CutInputs], [Store.Hold]
-// and [Store.Collect]. [PlanSplits], [ReadSplit], [NewSplitReader], [Store.MarkComplete] and [Store.Spool] are here only
-// for compatibility.
+// and [Store.Collect].
 //
 // The package is low-level: a store is local to one node, and replicates nothing. To keep files in a mesh, use
 // package node. The functions that handle content need only the one-method interfaces [Getter] and [Putter],

@@ -107,16 +107,9 @@ func (e *Entries) eachVersion(prefix, from []byte, fn func(protocol.Version) (bo
 // List calls fn with the head record and the value of each name in a space whose key begins with
 // prefix and is greater than after, in order, until fn returns false.
 func (e *Entries) List(space protocol.Space, prefix, after string, fn func(protocol.Signed, *protocol.Entry) (bool, error)) error {
-	return e.Scan(protocol.List{Space: space, Prefix: prefix, After: after}, heads(fn))
-}
-
-// ListFolder is like List for the paths directly inside a directory, which must end in "/".
-func (e *Entries) ListFolder(directory, after string, fn func(protocol.Signed, *protocol.Entry) (bool, error)) error {
-	return e.Scan(protocol.List{Space: protocol.SpaceFiles, Prefix: directory, After: after, InFolder: true}, heads(fn))
-}
-
-func heads(fn func(protocol.Signed, *protocol.Entry) (bool, error)) func(protocol.Records) (bool, error) {
-	return func(records protocol.Records) (bool, error) { return fn(records[0].Signed, records.Entry()) }
+	return e.Scan(protocol.List{Space: space, Prefix: prefix, After: after}, func(records protocol.Records) (bool, error) {
+		return fn(records[0].Signed, records.Entry())
+	})
 }
 
 // Scan calls fn with the records of each name that q selects, in order, until fn returns false.

@@ -152,9 +152,10 @@ func TestListFolderReturnsDirectChildren(t *testing.T) {
 	after := ""
 	for { // in pages
 		n := 0
-		if err := s.Entries().ListFolder("/a/", after, func(_ protocol.Signed, e *protocol.Entry) (bool, error) {
-			got = append(got, e.Key)
-			after = e.Key
+		page := protocol.List{Space: protocol.SpaceFiles, Prefix: "/a/", After: after, InFolder: true}
+		if err := s.Entries().Scan(page, func(records protocol.Records) (bool, error) {
+			after = records.Entry().Key
+			got = append(got, after)
 			n++
 			return n < 7, nil
 		}); err != nil {

@@ -2,7 +2,6 @@ package storage
 
 import (
 	"context"
-	"io"
 
 	"github.com/meshnode/meshnode/internal/core/data/dag"
 	"github.com/meshnode/meshnode/internal/core/data/split"
@@ -24,7 +23,3 @@ func PlanRanges(ctx context.Context, p Putter, ranges []NamedRange, size int64) 
 
 // DefaultSplitSize returns the size that CutInputs chooses for an input size and a number of slots.
 func DefaultSplitSize(bytes int64, slots int) int64 { return split.DefaultSize(bytes, slots) }
-
-// OpenText returns the content of a file as a task reads it with Cut.Text and Cut.TextOnly. The
-// extension of name selects the decompression. The caller must close the result.
-func OpenText(name string, r io.Reader) (io.ReadCloser, error) { return split.OpenText(name, r) }

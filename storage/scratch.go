@@ -3,6 +3,7 @@ package storage
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"os"
 	"slices"
@@ -120,7 +121,7 @@ func (s *Scratch) create(inMemory bool) *scratchFile {
 		f, err = extent.MemoryFile()
 	}
 	if err != nil {
-		if f, err = s.store.Spool(); err != nil {
+		if f, err = s.store.unlinkedFile(); err != nil {
 			return nil
 		}
 	}
@@ -130,6 +131,19 @@ func (s *Scratch) create(inMemory bool) *scratchFile {
 		return nil
 	}
 	return &scratchFile{File: file, inMemory: inMemory}
+}
+
+// unlinkedFile returns an empty temporary file, whose space is freed when it is closed or the process exits.
+func (s *Store) unlinkedFile() (*os.File, error) {
+	f, err := os.CreateTemp(s.dir, "spool-")
+	if err != nil {
+		return nil, fmt.Errorf("creating a temporary file: %w", wrapFull(err))
+	}
+	if err := os.Remove(f.Name()); err != nil {
+		_ = f.Close()
+		return nil, fmt.Errorf("creating a temporary file: %w", err)
+	}
+	return f, nil
 }
 
 // AddResult records the stored document of a shuffle that NewPartitions wrote. See HasResult.

@@ -73,33 +73,3 @@ func Stat(ctx context.Context, g Getter, root protocol.CID) (Info, error) {
 func Files(ctx context.Context, g Getter, root protocol.CID, visit func(path string, file protocol.CID, size int64) error) error {
 	return unixfs.Files(ctx, g, root, visit)
 }
-
-// FS presents the DAG under a root as a read-only file system. The root is a directory, or a file
-// named ".". The Sys method of an fs.FileInfo returns its protocol.CID. There are no timestamps,
-// files have mode 0444, and directories have mode 0555. Symbolic links are listed but cannot be
-// opened.
-//
-// An FS reads only the blocks that a call needs. File sizes in a listing are the directory's
-// claims, and are checked when a file is read. An FS is safe for concurrent use. Its files are not,
-// except for ReadAt.
-type FS struct{ impl *unixfs.FS }
-
-var (
-	_ fs.ReadDirFS = (*FS)(nil)
-	_ fs.StatFS    = (*FS)(nil)
-)
-
-// NewFS returns the file system under root. It does not read any blocks.
-func NewFS(ctx context.Context, get Getter, root protocol.CID) *FS {
-	return &FS{unixfs.NewFS(ctx, get, root)}
-}
-
-// Open implements fs.FS. A regular file also implements io.ReadSeeker and io.ReaderAt, and stops
-// fetching blocks when it is closed.
-func (f *FS) Open(name string) (fs.File, error) { return f.impl.Open(name) }
-
-// Stat implements fs.StatFS.
-func (f *FS) Stat(name string) (fs.FileInfo, error) { return f.impl.Stat(name) }
-
-// ReadDir implements fs.ReadDirFS.
-func (f *FS) ReadDir(name string) ([]fs.DirEntry, error) { return f.impl.ReadDir(name) }

@@ -79,7 +79,7 @@ func (r *reader) Get(ctx context.Context, c protocol.CID) ([]byte, error) {
 	return data, nil
 }
 
-// GetInto implements storage.BufferGetter.
+// GetInto implements unixfs.BufferGetter.
 func (r *reader) GetInto(ctx context.Context, c protocol.CID, buf []byte) bool {
 	defer r.service.Reads.begin(r.root)()
 	return r.service.store.GetInto(ctx, c, buf)

@@ -50,7 +50,8 @@ func PlanRanges(ctx context.Context, p dag.Adder, ranges []NamedRange, size int6
 // adjoins reports whether b begins where a ends, in the same file.
 func adjoins(a, b protocol.Range) bool { return a.File == b.File && a.Offset+a.Length == b.Offset }
 
-// OpenText returns the lines of a file as a task reads them. See storage.OpenText for details.
+// OpenText returns the content of a file as a task reads it with Cut.Text and Cut.TextOnly. The
+// extension of name selects the decompression. The caller must close the result.
 func OpenText(name string, r io.Reader) (io.ReadCloser, error) {
 	packed := bufio.NewReader(r)
 	plain := io.NopCloser(packed)

@@ -85,16 +85,6 @@ type Source struct {
 // CutInputs cuts the files of all inputs into splits, in order, and stores the split table. See
 // storage.CutInputs for details.
 func CutInputs(ctx context.Context, g dag.Getter, p dag.Adder, inputs []Source, cut Cut) (table protocol.CID, t protocol.SplitTable, err error) {
-	return cutInputs(ctx, g, p, inputs, cut, false)
-}
-
-// CutEvenly cuts uncompressed files of lines at every multiple of size, so that even a short tail
-// becomes a split of its own.
-func CutEvenly(ctx context.Context, g dag.Getter, p dag.Adder, inputs []Source, size int64) (table protocol.CID, t protocol.SplitTable, err error) {
-	return cutInputs(ctx, g, p, inputs, Cut{Size: size, Packed: true}, true)
-}
-
-func cutInputs(ctx context.Context, g dag.Getter, p dag.Adder, inputs []Source, cut Cut, even bool) (table protocol.CID, t protocol.SplitTable, err error) {
 	if cut.Size < 0 || cut.Record < protocol.WholeFiles || cut.Sample < 0 {
 		return "", t, fmt.Errorf("splits of %d bytes, of records of %d: the size must be at least 1", cut.Size, cut.Record)
 	}
@@ -106,7 +96,7 @@ func cutInputs(ctx context.Context, g dag.Getter, p dag.Adder, inputs []Source, 
 	if cut.Steady && cut.Size == 0 {
 		cut.Size = oneSplit
 	}
-	pl := planner{get: g, put: p, size: cut.Size, record: cut.Record, apart: cut.Apart || cut.Steady, even: even, text: cut.Text, csv: cut.CSV}
+	pl := planner{get: g, put: p, size: cut.Size, record: cut.Record, apart: cut.Apart || cut.Steady, text: cut.Text, csv: cut.CSV}
 	pl.table = protocol.SplitTable{Record: cut.Record, Text: cut.Text, TextOnly: cut.Text && cut.TextOnly, ZeroTerminated: cut.ZeroTerminated}
 	pl.size = cmp.Or(pl.size, DefaultSize(total, cut.Slots))
 	if cut.followsPlacement() && total > oneSplit {

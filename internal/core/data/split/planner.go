@@ -21,7 +21,6 @@ type planner struct {
 	table  protocol.SplitTable
 	page   protocol.SplitPage
 	apart  bool
-	even   bool
 	text   bool
 	csv    *csvfile.Format
 	file   string // the file being cut
@@ -77,7 +76,7 @@ func (pl *planner) cut(ctx context.Context, f inputFile) error {
 	pl.table.Bytes += f.Length
 	size := pl.size
 	whole := f.compressed() || pl.record == protocol.WholeFiles || !f.format.splittable()
-	byLines := !pl.even && pl.record == 0 && !pl.table.ZeroTerminated
+	byLines := pl.record == 0 && !pl.table.ZeroTerminated
 	needsExactCuts := f.quoted || size < exactBelow
 	switch {
 	case pl.text && (f.compressed() || f.format == binaryData):
@@ -95,7 +94,7 @@ func (pl *planner) cut(ctx context.Context, f inputFile) error {
 	for left := f.Length; left > 0 && !pl.full; {
 		r := f.Range
 		r.Offset, r.Length = f.Length-left, size
-		if left <= size || !pl.even && left-size <= size/tailShare {
+		if left <= size || left-size <= size/tailShare {
 			r.Length = left
 		}
 		left -= r.Length

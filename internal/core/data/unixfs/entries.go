@@ -80,7 +80,8 @@ func (t *entryTree) put(ctx context.Context, p dag.Adder) (dag.Link, error) {
 	return putDirectory(ctx, p, links, a)
 }
 
-// Entries lists a directory. See storage.ListDirectory for details.
+// Entries lists everything below a directory, with each parent before its entries. It may fail for more entries
+// than limit.
 func Entries(ctx context.Context, g dag.Getter, root protocol.CID, limit int) ([]Entry, error) {
 	n, err := GetNode(ctx, g, root)
 	if err != nil {

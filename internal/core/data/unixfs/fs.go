@@ -24,7 +24,14 @@ var errDirectory = errors.New("it is a folder")
 // result.
 const maxDirectory = 1 << 18
 
-// FS presents the DAG under a root as a read-only file system. See storage.FS for details.
+// FS presents the DAG under a root as a read-only file system. The root is a directory, or a file
+// named ".". The Sys method of an fs.FileInfo returns its protocol.CID. There are no timestamps,
+// files have mode 0444, and directories have mode 0555. Symbolic links are listed but cannot be
+// opened.
+//
+// An FS reads only the blocks that a call needs. File sizes in a listing are the directory's
+// claims, and are checked when a file is read. An FS is safe for concurrent use. Its files are not,
+// except for ReadAt.
 type FS struct {
 	ctx  context.Context // the caller's context, which cancels every read; see File
 	get  dag.Getter
@@ -38,12 +45,13 @@ var (
 	_ io.ReaderAt   = (*openFile)(nil)
 )
 
-// NewFS returns the file system under root. See storage.NewFS for details.
+// NewFS returns the file system under root. It does not read any blocks.
 func NewFS(ctx context.Context, get dag.Getter, root protocol.CID) *FS {
 	return &FS{ctx: ctx, get: get, root: root}
 }
 
-// Open implements fs.FS. See storage.FS.Open for details.
+// Open implements fs.FS. A regular file also implements io.ReadSeeker and io.ReaderAt, and stops
+// fetching blocks when it is closed.
 func (f *FS) Open(name string) (fs.File, error) {
 	info, n, err := f.find("open", name)
 	switch {

@@ -8,9 +8,12 @@ import (
 	"github.com/meshnode/meshnode/protocol"
 )
 
-// BufferGetter is a Getter that can read some raw blocks into the caller's memory. See
-// storage.BufferGetter for details.
+// BufferGetter is a Getter that can read some raw blocks into the caller's memory. A File uses it
+// for ReadLeaves.
 type BufferGetter interface {
+	// GetInto fills buf with a raw block of exactly that size, and verifies it there. It returns false if
+	// the caller should use Get, which knows the reason and starts the repair of a damaged block. The
+	// content of buf is then undefined. Other processes may read buf, but must be unable to write to it.
 	GetInto(ctx context.Context, c protocol.CID, buf []byte) bool
 }
 
