@@ -75,7 +75,7 @@ func TestSecrets(t *testing.T) {
 	a.run("job", "wait", retried)
 	expect(a, 0, "***", "job", "logs", retried)
 	expect(a, 0, "***", "submit", "--wait", "--secret", "TOKEN", "--", "printenv", "TOKEN")
-	expect(a, 1, "--memo", "run", "--secret", "TOKEN", "--memo", "--strict", "--map", "exec:cat", "--in", input)
+	expect(a, 1, "--memo", "run", "--secret", "TOKEN", "--memo", "--mode", "strict", "--map", "exec:cat", "--in", input)
 	expect(b, 1, "no secret TOKEN", "run", "--secret", "TOKEN", "--map", "exec:cat", "--in", input)
 
 	// Each front end passes on the request for verification, which one node cannot meet.

@@ -19,7 +19,6 @@ import (
 // submission holds the flags that run, sort, join and streaming share.
 type submission struct {
 	submit.Request
-	strict     bool // the former spelling of --mode strict
 	env        []string
 	partitions partitionsFlag
 }
@@ -143,8 +142,6 @@ func (o *submission) policyFlags(cmd *cobra.Command) {
 	f.IntVar(&p.Verify, "verify", 0,
 		fmt.Sprintf("accept a task's result only if this many nodes agree on it, 2 to %d; implies --mode strict", protocol.MaxVerify))
 	f.Var(flagvalue.Percent(&p.SpotCheck), "spot-check", "rerun a random share of the tasks, such as 5%, on other nodes; implies --mode strict")
-	f.BoolVar(&o.strict, "strict", false, "same as --mode strict")
-	_ = f.MarkHidden("strict") // the flag exists
 }
 
 // fillPolicy validates those flags, and sets what they imply.
@@ -163,11 +160,6 @@ func (o *submission) fillPolicy(x *invocation) (err error) {
 		return errors.New("--keep must be positive, such as 48h")
 	case x.changed("verify") && p.Verify == 0:
 		return fmt.Errorf("--verify must be from 2 to %d, not 0", protocol.MaxVerify)
-	case o.strict && s.Mode == protocol.Provenance:
-		return errors.New("--strict and --mode provenance cannot be combined")
-	}
-	if o.strict {
-		s.Mode = protocol.Strict
 	}
 	if x.changed("priority") && p.Queue == "" {
 		p.Queue = protocol.ByPriority
