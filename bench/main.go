@@ -2,8 +2,7 @@
 //
 //	go run ./bench SUITE [flags]
 //
-// Package internal/suite is the harness, and each suite is a table of cases in a package below it. The
-// Go packages beside internal only keep released commands and import paths working. See
+// Package internal/suite is the harness, and each suite is a table of cases in a package below it. See
 // docs/benchmarks.md for results, and README.md for targets.
 package main
 
@@ -52,10 +51,6 @@ func main() {
 			return
 		}
 	}
-	if main := race.Former(name); main != nil {
-		main(os.Args[2:])
-		return
-	}
 	switch name {
 	case "help", "-h", "-help", "--help":
 		usage(os.Stdout)
@@ -70,6 +65,5 @@ func usage(w io.Writer) {
 	for _, s := range suites {
 		fmt.Fprintf(w, "  %-8s %s\n", s.name, s.summary)
 	}
-	fmt.Fprint(w, "\nThe suites calls, durable, flow, iterate, move and sandbox run some cases of race.\n")
-	fmt.Fprint(w, "Run \"go run ./bench SUITE --help\" for a suite's cases and flags.\n")
+	fmt.Fprint(w, "\nRun \"go run ./bench SUITE --help\" for a suite's cases and flags.\n")
 }

@@ -24,6 +24,8 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/meshnode/meshnode/internal/server/localapi"
+	"github.com/meshnode/meshnode/internal/server/localapi/route"
 	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/testnet"
@@ -281,7 +283,7 @@ func AwaitFinal(ctx context.Context, c JobClient, job protocol.CID, report func(
 }
 
 // AwaitJobs waits until all jobs of a node have ended, and returns their number. None may have failed.
-func AwaitJobs(ctx context.Context, c *Client) (int, error) {
+func AwaitJobs(ctx context.Context, c *localapi.Client) (int, error) {
 	jobs, err := c.Jobs(ctx)
 	if err != nil {
 		return 0, err
@@ -326,17 +328,17 @@ func (c *Cluster) Statuses(ctx context.Context) ([]node.Status, error) {
 // Collect collects garbage on all nodes at once. All nodes must be running.
 func (c *Cluster) Collect(ctx context.Context, o node.CollectOptions) error {
 	var all errgroup.Group
-	start := func(collect func(context.Context, node.CollectOptions) (node.Collected, error)) {
+	for _, n := range c.inProcess() {
 		all.Go(func() error {
-			_, err := collect(ctx, o)
+			_, err := n.Collect(ctx, o)
 			return err
 		})
 	}
-	for _, n := range c.inProcess() {
-		start(n.Collect)
-	}
 	for _, m := range c.Members {
-		start(m.Client.Collect)
+		all.Go(func() error {
+			_, err := route.Collect.Call(ctx, m.Client, route.CollectOptions(o), nil)
+			return err
+		})
 	}
 	if err := all.Wait(); err != nil {
 		return fmt.Errorf("collecting garbage: %w", err)

@@ -27,10 +27,10 @@ const MaxProcesses = 128
 // Member is a node that runs in its own process.
 type Member struct {
 	Index  int
-	Depth  int     // length of the invitation chain from the founding member
-	Home   string  // the node's directory; its log is Home + ".log"
-	ID     peer.ID // set once the node has responded
-	Client *Client // set once the node has responded; nil after Disconnect
+	Depth  int              // length of the invitation chain from the founding member
+	Home   string           // the node's directory; its log is Home + ".log"
+	ID     peer.ID          // set once the node has responded
+	Client *localapi.Client // set once the node has responded; nil after Disconnect
 
 	cmd    *exec.Cmd
 	exited chan struct{}
@@ -130,7 +130,7 @@ func (m *Member) Reach(ctx context.Context) error {
 	if err != nil {
 		return errors.Join(err, c.Close())
 	}
-	m.Client, m.ID = &Client{c}, st.ID
+	m.Client, m.ID = c, st.ID
 	return nil
 }
 

@@ -11,6 +11,7 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/bench/internal/cluster"
+	"github.com/meshnode/meshnode/internal/server/localapi"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -78,8 +79,8 @@ func (t *trial) startOld(name string, jobs int) *oldMesh {
 	}
 	input := filepath.Join(dir, "input")
 	t.Must(os.WriteFile(input, []byte("one line\n"), 0o600))
-	t.write(m, jobs, func(ctx context.Context, c *cluster.Client, _ int) error { return runOneJob(ctx, c, input) })
-	t.write(m, jobs*keysPerJob, func(ctx context.Context, c *cluster.Client, i int) error {
+	t.write(m, jobs, func(ctx context.Context, c *localapi.Client, _ int) error { return runOneJob(ctx, c, input) })
+	t.write(m, jobs*keysPerJob, func(ctx context.Context, c *localapi.Client, i int) error {
 		_, err := c.KV().Put(ctx, fmt.Sprint("key/", i), []byte("value"))
 		return err
 	})
@@ -87,7 +88,7 @@ func (t *trial) startOld(name string, jobs int) *oldMesh {
 	return m
 }
 
-func runOneJob(ctx context.Context, c *cluster.Client, input string) error {
+func runOneJob(ctx context.Context, c *localapi.Client, input string) error {
 	job, err := c.Submit(ctx, api.JobSpec{Map: api.ProgramSpec{Kind: protocol.Exec, Command: "cat"}, Inputs: []string{input}}, nil)
 	if err != nil {
 		return err
@@ -100,7 +101,7 @@ func runOneJob(ctx context.Context, c *cluster.Client, input string) error {
 }
 
 // write calls do n times, at the nodes in turn.
-func (t *trial) write(m *oldMesh, n int, do func(ctx context.Context, c *cluster.Client, i int) error) {
+func (t *trial) write(m *oldMesh, n int, do func(ctx context.Context, c *localapi.Client, i int) error) {
 	g, ctx := errgroup.WithContext(t.Context())
 	g.SetLimit(historyWriters)
 	for i := 0; i < n && ctx.Err() == nil; i++ {

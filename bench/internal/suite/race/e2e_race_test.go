@@ -9,7 +9,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"testing"
 
 	"github.com/meshnode/meshnode/bench/internal/inputs"
@@ -87,47 +86,21 @@ func TestUsageErrors(t *testing.T) {
 		"--without shell":         `no case has a rival "shell"`,
 		"--release-bin old":       "need each other",
 		"--release-bin old --release-source old --cases go-map": "cannot run with --release-bin",
+
+		"--cases frob":                       `unknown case "frob"`,
+		"--rivals frob":                      `unknown rival "frob"`,
+		"--kill --nodes 2":                   "at least 3",
+		"--churn 1s":                         "needs a --testnet",
+		"--cases loop-kmeans --bin meshnode": "cannot run with --bin",
+		"--repeats 1000000000":               "--repeats must be 1 to",
+		"--nodes 129":                        "--nodes must be 1 to 128",
+		"--scale NaN":                        "--scale must be positive",
+		"--testnet 100000":                   "--testnet must be 0 to",
+		"--cases move-many --nodes 33":       "at most 32 --nodes",
+		"--cases sandbox-command --kill":     "cannot run with --kill",
 	} {
 		s, _ := newSuite("race", "", 0, 1)
 		suitetest.Usage(t, s, flags, 2, want)
-	}
-	for _, c := range []struct{ suite, flags, want string }{
-		{"flow", "--cases frob", `unknown case "frob"`},
-		{"flow", "--rivals frob", `unknown rival "frob"`},
-		{"flow", "--kill --nodes 2", "at least 3"},
-		{"flow", "--records 0", "--records must be"},
-		{"iterate", "--churn 1s", "needs a --testnet"},
-		{"iterate", "--bin meshnode", "cannot run with --bin"},
-		{"calls", "--processes 0", "--processes must be"},
-		{"calls", "--processes 129", "--processes must be 1 to 128"},
-		{"calls", "--repeats 1000000000", "--repeats must be 1 to"},
-		{"flow", "--nodes 129", "--nodes must be 1 to 128"},
-		{"flow", "--scale NaN", "--scale must be positive"},
-		{"iterate", "--testnet 100000", "--testnet must be 0 to"},
-		{"move", "--nodes 33", "at most 32 --nodes"},
-		{"move", "--size 17GiB", "1 byte to 16 GiB"},
-		{"sandbox", "--kill", "cannot run with --kill"},
-	} {
-		suitetest.Usage(t, formerSuite(c.suite), c.flags, 2, c.want)
-	}
-}
-
-func TestReleasedFlagsExist(t *testing.T) {
-	for name, flags := range map[string]string{
-		"calls":   "processes slots calls items repeats json check",
-		"durable": "nodes slots items repeats bin python source json check",
-		"flow": "cases nodes slots warmup repeats records words memory kill rivals python copies held combine bin dir " +
-			"log-level keep json",
-		"iterate": "cases processes testnet slots pages points kill churn warmup repeats keep json",
-		"move":    "cases size nodes warmup repeats bin check keep json",
-		"sandbox": "bin python commands calls repeats json check",
-	} {
-		s := formerSuite(name)
-		for flag := range strings.FieldsSeq(flags) {
-			if s.Lookup(flag) == nil {
-				t.Errorf("%s has no --%s", name, flag)
-			}
-		}
 	}
 }
 

@@ -3,7 +3,6 @@
 package race
 
 import (
-	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -24,28 +23,24 @@ func TestMain(m *testing.M) {
 	m.Run()
 }
 
-// TestFormerSuites runs small races under their former names, and checks the released fields of --json.
-func TestFormerSuites(t *testing.T) {
+func TestSmallRaces(t *testing.T) {
 	t.Chdir("../../../..")
-	for _, c := range []struct {
-		suite, flags, fields string
-		results              int
-	}{
-		{"calls", "--processes 2 --scale 0.01", "aim case met unit value", 4},
-		{"iterate", "--processes 2 --scale 0.001", "bytes case killed mesh off ratio runs sequential tasks", 2},
-		{"move", "--cases one,many --size 3MiB --nodes 2", "case figures trial", 2},
-		{"flow", "--cases skew --records 1000 --nodes 2" + suitetest.Bin(t),
-			"by_hand bytes case held held_ratio peak_resident processor processor_by_hand ratio stored stored_ratio whole", 1},
+	for cases, flags := range map[string]string{
+		"go-apply,go-async,go-map":   "--scale 0.01",
+		"loop-pagerank,loop-kmeans":  "--scale 0.001",
+		"move-one,move-many":         "--scale 0.003",
+		"flow-skew-stored,flow-skew": "--scale 0.001" + suitetest.Bin(t),
 	} {
-		results := suitetest.JSON[[]object](t, formerSuite(c.suite), c.flags)
-		if len(results) != c.results {
-			t.Errorf("%s: %d results, want %d", c.suite, len(results), c.results)
-		}
+		s, _ := newSuite("race", "", 0, 1)
+		results := suitetest.JSON[[]suite.Trial](t, s, "--modes allow-exec --nodes 2 --cases "+cases+" "+flags)
+		var timed []string
 		for _, r := range results {
-			maps.DeleteFunc(r, func(_ string, value any) bool { return value == nil })
-			if got := strings.Join(slices.Sorted(maps.Keys(r)), " "); got != c.fields {
-				t.Errorf("%s: the fields are %s, want %s", c.suite, got, c.fields)
+			if r.Value(meshName, elapsed) > 0 {
+				timed = append(timed, r.Case)
 			}
+		}
+		if want := strings.Split(cases, ","); !slices.Equal(timed, want) {
+			t.Errorf("the cases with a time are %q, want %q", timed, want)
 		}
 	}
 }

@@ -51,8 +51,7 @@ type heat struct {
 	seed    uint64
 	bytes   int64 // of the input; 0 if the entrants make their own
 	verify  inputs.Check
-	want    vector   // the answer of a loop's sequential program
-	absent  []string // rivals that are not installed
+	want    vector // the answer of a loop's sequential program
 }
 
 // lap is one entrant's run in a heat.
@@ -162,7 +161,6 @@ func (h *heat) run() {
 		h.AddOf(meshName, input, "MiB", float64(h.bytes)/mib)
 	}
 	h.compareAll(rivals)
-	h.Detail, h.verify, h.want = h, nil, nil // the report needs no answers
 }
 
 // runLaps runs the entrants in turn. In a race with a pause, all prepare first, so that their pauses overlap.
@@ -258,7 +256,6 @@ func (l *lap) add(name, unit string, value float64) *suite.Figure {
 func (l *lap) isInstalled() bool {
 	e := l.entrant
 	if e.setup != "" && l.command(e.setup).Run() != nil {
-		l.absent = append(l.absent, e.name)
 		l.Note += e.name + " is not installed. "
 		return false
 	}

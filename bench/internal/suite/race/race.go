@@ -68,7 +68,6 @@ This needs Linux, root, ip and tc. Its cases are these, with smaller inputs belo
 type options struct {
 	python, venv, source, taskMemory, sortMemory string
 	nodes, slots, copies, testnet                int
-	sizes                                        map[string]*int // by race, in place of its own
 	scale                                        float64
 	link                                         cluster.Rate
 	rivals, without                              string
@@ -95,7 +94,7 @@ func program() *cluster.Program {
 }
 
 func newSuite(name, usage string, warmup, repeats int) (*suite.Suite, *options) {
-	s, o := suite.New(name, usage, warmup, repeats, suite.MaxTrials), &options{sizes: map[string]*int{}}
+	s, o := suite.New(name, usage, warmup, repeats, suite.MaxTrials), &options{}
 	s.Count(&o.nodes, "nodes", 0, 1, cluster.MaxProcesses, "number of nodes (default: 2, 3 with --link, or as the case says)")
 	s.Count(&o.slots, "slots", 1, 1, suite.Unlimited, "slots of each node; a rival gets a worker for each slot of the mesh")
 	s.Float64Var(&o.scale, "scale", 1, "multiply the size of each input")
@@ -172,9 +171,6 @@ func (o *options) cases(common *suite.Options) (cases []suite.Case) {
 		all = linkRaces(o.link)
 	}
 	for i, r := range all {
-		if size := o.sizes[r.name]; size != nil {
-			r.size = *size
-		}
 		c := suite.Case{Name: r.name, About: r.about(), Optional: i >= len(races)}
 		c.Unfit = func() error { return o.unfit(r, common.Bin) }
 		c.Run = func(t *suite.Trial) { newHeat(t, *o, r).run() }
