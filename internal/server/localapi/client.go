@@ -12,6 +12,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -33,7 +34,8 @@ type Client struct {
 	http          *http.Client
 	timeout       time.Duration // quickTimeout
 	probeInterval time.Duration
-	job           string // see ActFor
+	job           string      // see ActFor
+	isSupported   atomic.Bool // the node has passed checkRelease
 }
 
 // Dial connects to the node that runs in dir. It returns a *NotRunningError if no node runs there,
@@ -85,11 +87,36 @@ func (c *Client) Close() error {
 	return nil
 }
 
-// Do sends a request. It returns route.ErrOldNode if the node would ignore one of its fields.
+// Do sends a request. It returns route.ErrOldNode, and sends nothing, if the node's release is before 0.6.0.
 func (c *Client) Do(ctx context.Context, r *route.Request) (*http.Response, error) {
-	if err := c.checkFields(ctx, r); err != nil {
+	if err := c.checkRelease(ctx, r.Quick); err != nil {
 		return nil, err
 	}
+	return c.send(ctx, r)
+}
+
+// checkRelease refuses a node of a release before 0.6.0, which may ignore parts of a request and still report
+// success. It looks for a route that is new in 0.6.0, because a program that embeds a node can set any version.
+// The wrong method keeps the request from having an effect.
+func (c *Client) checkRelease(ctx context.Context, quick bool) error {
+	if c.isSupported.Load() {
+		return nil
+	}
+
+	_, path, _ := strings.Cut(route.PlanRestore.Route.Pattern, " ")
+	resp, err := c.send(ctx, &route.Request{Method: http.MethodHead, URL: path, Quick: quick})
+	if err != nil {
+		return err
+	}
+	_ = resp.Body.Close()
+	if resp.StatusCode == http.StatusNotFound {
+		return fmt.Errorf("%w, which needs at least 0.6.0 there", route.ErrOldNode)
+	}
+	c.isSupported.Store(true)
+	return nil
+}
+
+func (c *Client) send(ctx context.Context, r *route.Request) (*http.Response, error) {
 	watch := c.watch
 	if r.Quick {
 		watch = c.quick
@@ -141,22 +168,6 @@ func (c *Client) Lost(ctx context.Context, err error) error {
 		return &NotRunningError{c.dir}
 	}
 	return fmt.Errorf("%w: %s: %w", ErrGone, c.dir, err)
-}
-
-// checkFields asks the node about its release only if the first release would ignore a field of r. It
-// asks every time, because the node may have been restarted.
-func (c *Client) checkFields(ctx context.Context, r *route.Request) error {
-	if r.IgnoredField(true) == "" {
-		return nil
-	}
-	resp, err := c.head(ctx, route.Resume.Route) // only the first release lacks this route
-	if err != nil || resp.Header.Get(route.HeaderStrict) != "" {
-		return err
-	}
-	if name := r.IgnoredField(resp.StatusCode == http.StatusNotFound); name != "" {
-		return fmt.Errorf("%w, and would ignore the field %q", route.ErrOldNode, name)
-	}
-	return nil
 }
 
 // Has reports whether the node has a route for POST whose path has no wildcard.

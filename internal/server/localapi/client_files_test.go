@@ -16,22 +16,20 @@ import (
 	"github.com/meshnode/meshnode/internal/server/localapi/route"
 )
 
-// readingNode returns a client of a node that finds other files at the paths that end in "hidden". An old
-// node lacks the routes for local files.
-func readingNode(t *testing.T, old bool) *Client {
+// readingNode returns a client of a node that finds other files at the paths that end in "hidden".
+func readingNode(t *testing.T) *Client {
 	t.Helper()
 	dir, mux := t.TempDir(), http.NewServeMux()
-	if !old {
-		files := http.NewServeMux()
-		HandleLocalFiles(files, dir)
-		mux.Handle("/v1/local/copies", files)
-		route.Identify.Handle(mux, func(_ context.Context, q route.Paths) (found []string, _ error) {
-			for _, path := range q.Paths {
-				found = append(found, localfile.Identity(strings.Replace(string(path), "hidden", "plain", 1)))
-			}
-			return found, nil
-		})
-	}
+	mux.Handle("/", fake(t).Handler())
+	files := http.NewServeMux()
+	HandleLocalFiles(files, dir)
+	mux.Handle("/v1/local/copies", files)
+	route.Identify.Handle(mux, func(_ context.Context, q route.Paths) (found []string, _ error) {
+		for _, path := range q.Paths {
+			found = append(found, localfile.Identity(strings.Replace(string(path), "hidden", "plain", 1)))
+		}
+		return found, nil
+	})
 	s, err := Listen(dir, mux, nil)
 	if err != nil {
 		t.Fatal(err)
@@ -54,46 +52,44 @@ func TestNodeReadsWhatTheClientMeans(t *testing.T) {
 		name, below, want string
 		copied            bool
 	}
-	for _, old := range []bool{false, true} {
-		c := readingNode(t, old)
-		pipe, w, err := os.Pipe()
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer pipe.Close()
-		fmt.Fprint(w, "piped")
-		w.Close()
-		file, _ := os.Open("plain")
-		defer file.Close()
-		reads := []read{
-			{"plain", "", "plain", false},
-			{"link/../plain", "", "far/plain", false},
-			{"hidden", "", "hidden", !old},
-			{"far", "/inner/hidden", "far/inner/hidden", !old},
-			{fmt.Sprint("/dev/fd/", file.Fd()), "", "plain", true},
-			{fmt.Sprint("/dev/fd/", pipe.Fd()), "", "piped", true},
-		}
-		if runtime.GOOS == "linux" {
-			reads = append(reads, read{"/proc/self/cwd/plain", "", "plain", false}, read{"/proc/sys/kernel/ostype", "", "Linux\n", true})
-		}
-		for _, r := range reads {
-			path, again := r.name, r.name
-			err := c.withFiles(t.Context(), []*string{&path, &again}, func() error {
-				data, err := os.ReadFile(path + r.below)
-				if copied := localfile.Original(path) != path; string(data) != r.want || copied != r.copied || again != path {
-					t.Errorf("old %t, %s: the node reads %q at %s and %s", old, r.name, data, path, again)
-				}
-				return errors.Join(err, route.Absolute(path))
-			})
-			if err != nil {
-				t.Errorf("old %t, %s: %v", old, r.name, err)
+	c := readingNode(t)
+	pipe, w, err := os.Pipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer pipe.Close()
+	fmt.Fprint(w, "piped")
+	w.Close()
+	file, _ := os.Open("plain")
+	defer file.Close()
+	reads := []read{
+		{"plain", "", "plain", false},
+		{"link/../plain", "", "far/plain", false},
+		{"hidden", "", "hidden", true},
+		{"far", "/inner/hidden", "far/inner/hidden", true},
+		{fmt.Sprint("/dev/fd/", file.Fd()), "", "plain", true},
+		{fmt.Sprint("/dev/fd/", pipe.Fd()), "", "piped", true},
+	}
+	if runtime.GOOS == "linux" {
+		reads = append(reads, read{"/proc/self/cwd/plain", "", "plain", false}, read{"/proc/sys/kernel/ostype", "", "Linux\n", true})
+	}
+	for _, r := range reads {
+		path, again := r.name, r.name
+		err := c.withFiles(t.Context(), []*string{&path, &again}, func() error {
+			data, err := os.ReadFile(path + r.below)
+			if copied := localfile.Original(path) != path; string(data) != r.want || copied != r.copied || again != path {
+				t.Errorf("%s: the node reads %q at %s and %s", r.name, data, path, again)
 			}
+			return errors.Join(err, route.Absolute(path))
+		})
+		if err != nil {
+			t.Errorf("%s: %v", r.name, err)
 		}
 	}
 }
 
 func TestNodeWritesOnlyWhereTheClientLooks(t *testing.T) {
-	c, dir := readingNode(t, false), t.TempDir()
+	c, dir := readingNode(t), t.TempDir()
 	if err := os.Mkdir(filepath.Join(dir, "hidden"), 0o700); err != nil {
 		t.Fatal(err)
 	}

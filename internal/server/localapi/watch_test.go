@@ -77,6 +77,7 @@ func TestNodeHangsMidResponse(t *testing.T) {
 		}
 	}()
 	c := dial(t, dir)
+	c.isSupported.Store(true) // this node answers only one request
 	c.timeout, c.probeInterval = 50*time.Millisecond, 10*time.Millisecond
 	var silent *SilentError
 	if err := c.Cat(t.Context(), api.JobStatus{}.Job, io.Discard); !errors.As(err, &silent) {

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"io"
 	"net/http"
-	"os"
 	"strings"
 	"testing"
 	"time"
@@ -98,17 +97,6 @@ func TestFileSetReportsProgress(t *testing.T) {
 	ok(t, err)
 	if sent < size/2 {
 		t.Errorf("%d of %d bytes were reported", sent, size)
-	}
-}
-
-func TestFileSetOfEarlierReleaseIsAFile(t *testing.T) {
-	input, release := fill(t, connect(t, http.NotFoundHandler()))
-	got, err := os.ReadFile(input)
-	ok(t, err)
-	checkSet(t, string(got))
-	ok(t, release())
-	if _, err := os.Stat(input); !errors.Is(err, os.ErrNotExist) {
-		t.Errorf("the file of a closed set: %v", err)
 	}
 }
 

@@ -53,6 +53,7 @@ func (n *Node) file(ctx context.Context, method string, c protocol.CID) ([]byte,
 }
 
 func (n *Node) handleContent(mux *http.ServeMux) {
+	answer(n, mux, route.PlanRestore, "PlanRestore", func(route.Name) []api.RestoreStep { return nil })
 	route.Add.Handle(mux, n.add)
 	route.ImportCAR.Handle(mux, n.importCAR)
 	route.Bundle.Handle(mux, n.holdBundle)
