@@ -48,6 +48,6 @@ type JobList struct {
 	Backlog int `json:"backlog,omitempty"`
 	// Cut means that a node has more jobs than one list can cover.
 	Cut bool `json:"cut,omitempty"`
-	// Filtered means that the whole JobQuery was applied. A node of an earlier release knows only the limit.
+	// Filtered means that the whole JobQuery was applied. Otherwise, the client of 0.6.0 applies it again.
 	Filtered bool `json:"filtered,omitempty"`
 }

@@ -1,13 +1,11 @@
 package main
 
 import (
-	"errors"
 	"fmt"
 	"os"
 
 	"github.com/spf13/cobra"
 
-	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/base/quantity"
 	"github.com/meshnode/meshnode/internal/base/termtext"
 	"github.com/meshnode/meshnode/internal/cli/ui/progress"
@@ -33,10 +31,6 @@ paused until meshnode resume. While it is alone, its open jobs and schedules thu
 			report := func(done, total int64) { show.Steps(fmt.Sprintf("%d/%d blocks", done, total), int(done), int(total)) }
 			done, err := route.Backup.Call(x.ctx, x.node, route.BackupDir{Path: x.args[0]}, report)
 			show.Close()
-			if errors.Is(err, route.ErrOldNode) {
-				return cause.WithHint(errors.New("the node runs an earlier release, which cannot be backed up while it runs"),
-					"stop it, and copy its directory before you start this release there")
-			}
 			if err != nil || x.json {
 				return x.printJSON(done, err)
 			}

@@ -96,7 +96,7 @@ func fetchDiskUsage(x *invocation, spread api.Segments) ([]diskUsage, error) {
 	if err != nil {
 		return nil, err
 	}
-	usages, _ := route.Usage.Call(x.ctx, x.node, route.None{}) // an earlier release lacks the route
+	usages, _ := route.Usage.Call(x.ctx, x.node, route.None{}) // the load reports take its place
 	all := []diskUsage{}
 	for _, p := range peers {
 		if !p.Live() {

@@ -38,10 +38,6 @@ names those paths and fails. It can then be repeated. --force replaces those fil
 				return showRestorePlan(x, q)
 			}
 
-			if err := checkForcedRestore(x, q); err != nil {
-				return err
-			}
-
 			show := progress.New(os.Stderr, "restoring")
 			report := func(done, total int64) { show.Steps(fmt.Sprintf("%d/%d paths", done, total), int(done), int(total)) }
 			done, err := route.Restore.Call(x.ctx, x.node, q, report)
@@ -57,21 +53,6 @@ names those paths and fails. It can then be repeated. --force replaces those fil
 	cmd.Flags().StringVar(&o.ID, "id", "", "restore the entry with this `ID` in meshnode fs trash (default: the latest)")
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "list what would happen at each path, and change nothing")
 	return cmd
-}
-
-// checkForcedRestore refuses --force for an existing folder if the node's release would also take back the last save of
-// each file in it.
-func checkForcedRestore(x *invocation, q route.Name) error {
-	if !q.Restore.Force || q.Restore.ID != "" {
-		return nil
-	}
-	if hasPlans, err := x.node.Has(x.ctx, route.PlanRestore.Route); hasPlans || err != nil {
-		return err
-	}
-	if info, err := x.tree.Stat(x.ctx, q.Path); err != nil || info.Kind != api.KindFolder {
-		return nil
-	}
-	return fmt.Errorf("%w, whose --force would also revert the files in %s that were not removed", route.ErrOldNode, q.Path)
 }
 
 // restoreActions describes the actions of a restore.

@@ -82,7 +82,7 @@ func copiesOf(i node.FileInfo) string {
 		return fmt.Sprintf("%d of %d, spread", i.Segments.Copies, i.Copies)
 	case i.Segments != nil:
 		return fmt.Sprintf("%d, spread", i.Segments.Copies)
-	case i.Holders == nil: // older nodes do not report holders
+	case i.Holders == nil:
 		return fmt.Sprintf("? of %d", i.Copies)
 	case len(i.Holders) < i.Copies:
 		return fmt.Sprintf("%d of %d", len(i.Holders), i.Copies)

@@ -97,11 +97,9 @@ func (x *invocation) askForSetbacks(ctx context.Context, queries *sync.WaitGroup
 
 // latestRetry returns the newest job that retries an ended one, or the zero CID.
 func (x *invocation) latestRetry(ctx context.Context, st node.JobStatus) protocol.CID {
-	list, _ := x.node.FindJobs(ctx, api.JobQuery{RetryOf: st.Job}) // a node of an earlier release lists all jobs
-	for _, later := range list.Jobs {
-		if later.RetryOf == st.Job {
-			return later.Job
-		}
+	list, _ := x.node.FindJobs(ctx, api.JobQuery{RetryOf: st.Job}) // the caller only gives a hint
+	if len(list.Jobs) == 0 {
+		return ""
 	}
-	return ""
+	return list.Jobs[0].Job
 }

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -80,7 +79,7 @@ type scheduledRun struct {
 
 func listScheduledRuns(x *invocation, st api.JobStatus) error {
 	runs, err := x.node.Runs(x.ctx, st.Job)
-	if err != nil && !errors.Is(err, route.ErrOldNode) { // that lists one run for each start time
+	if err != nil {
 		return err
 	}
 	byTask := map[string][]api.JobRun{}

@@ -147,7 +147,6 @@ func (c *jobChange) find(x *invocation) (api.JobList, error) {
 	c.selection.mine = true
 	found, err := c.selection.find(x, api.JobQuery{States: []string{c.phase()}, CheckActors: true, DescribeCalls: true})
 
-	// A node of an earlier release may ignore the person in a query.
 	found.Jobs = slices.DeleteFunc(found.Jobs, func(st node.JobStatus) bool {
 		return st.State.Ended() != c.ofEnded || !self.Owner().Same(st.Owner()) || !wanted.IsShownAs(&st)
 	})

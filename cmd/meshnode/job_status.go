@@ -88,7 +88,7 @@ func (x *invocation) jobStatus(job protocol.CID) (node.JobStatus, error) {
 // optional handles the error of a query for some details of a status, which is valid without them.
 func (x *invocation) optional(details string, err error) error {
 	switch {
-	case err == nil || errors.Is(err, route.ErrOldNode) || errors.Is(err, route.ErrSandboxed):
+	case err == nil || errors.Is(err, route.ErrSandboxed):
 	case x.ctx.Err() != nil:
 		return err
 	default:

@@ -34,7 +34,7 @@ jobs, see meshnode job ls.`,
 				st.Forwards, err = standingForwards(st.Dir)
 			}
 			if err == nil {
-				st.Exposure, _ = route.Exposure.Call(x.ctx, x.node, route.None{}) // older nodes lack this route
+				st.Exposure, _ = route.Exposure.Call(x.ctx, x.node, route.None{}) // the rest is valid without it
 			}
 			if err != nil || x.json {
 				return x.printJSON(st, err)
@@ -66,7 +66,7 @@ func (x *invocation) fullStatus() (st fullStatus, err error) {
 		return st, err
 	}
 	st.Addrs = render.NonNil(st.Addrs)
-	if short, err := route.Short.Call(x.ctx, x.node, route.None{}); err == nil { // older nodes lack this route
+	if short, err := route.Short.Call(x.ctx, x.node, route.None{}); err == nil { // the rest is valid without it
 		st.Short = &short
 	}
 	return st, nil
@@ -225,7 +225,7 @@ func newMetrics(a *app) *cobra.Command {
 				return err
 			}
 			snapshot := metrics.Snapshot{Status: st.Status, Peers: peers, Short: st.Short}
-			if counts, err := route.EventCounts.Call(x.ctx, x.node, route.None{}); err == nil { // older nodes lack this route
+			if counts, err := route.EventCounts.Call(x.ctx, x.node, route.None{}); err == nil { // the rest is valid without it
 				snapshot.Events = &counts
 			}
 			return metrics.WriteTextfile(x.out, snapshot)

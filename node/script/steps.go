@@ -40,8 +40,6 @@ func (s submitter) AllPeers(ctx context.Context) ([]api.Peer, []string, error) {
 	return peers, silent, nil
 }
 
-func (submitter) CheckServices(context.Context) error { return nil }
-
 func (s submitter) FindTask(ctx context.Context, ref api.TaskRef, waiting func(api.JobStatus)) (api.RunningTask, error) {
 	return s.AwaitTask(ctx, ref, waiting)
 }
@@ -76,8 +74,6 @@ func (s store) NewFileSet(ctx context.Context, report api.Progress) bundle.Share
 func (s store) Block(ctx context.Context, id protocol.CID) ([]byte, error) {
 	return s.Blocks(ctx, id).Get(ctx, id)
 }
-
-func (store) HasFileSets(context.Context) (bool, error) { return true, nil }
 
 func (s store) Glob(ctx context.Context, pattern string) ([]api.FileInfo, int, error) {
 	return treewalk.Glob(ctx, s.Tree(), pattern)

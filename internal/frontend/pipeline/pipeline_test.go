@@ -54,8 +54,6 @@ func (*fakeMesh) CheckRunnable(_ context.Context, spec api.JobSpec) error {
 	return nil
 }
 
-func (*fakeMesh) CheckServices(context.Context) error { return nil }
-
 func (*fakeMesh) JobStatus(_ context.Context, job protocol.CID) (api.JobStatus, error) {
 	st := api.JobStatus{Job: job, Commands: true}
 	if job == jobNamed("nightly") {

@@ -74,9 +74,6 @@ func (p *Steps) complete(ctx context.Context, d *Description, atOnce int) error 
 		}
 		spec.Require.Labels = append(slices.Clip(spec.Require.Labels), protocol.LabelImages)
 	}
-	if err := p.checkServiceSupport(ctx, spec); err != nil {
-		return err
-	}
 
 	directed, err := p.applySlurm(ctx, d)
 	if err != nil {

@@ -34,14 +34,6 @@ func isRequestPath(text string) bool {
 	return isPath && !strings.Contains(text, " ") && len(text) <= protocol.MaxName
 }
 
-// checkServiceSupport refuses a service before its files are stored, if the node has no services.
-func (p *Steps) checkServiceSupport(ctx context.Context, spec *api.JobSpec) error {
-	if !spec.Kind().Traits().Replicas {
-		return nil
-	}
-	return p.Node.CheckServices(ctx)
-}
-
 // linkVersions makes an update replace the service that has its name. It warns if that was probably forgotten.
 func (p *Steps) linkVersions(ctx context.Context, spec *api.JobSpec, update bool) error {
 	if !spec.Kind().Traits().Replicas {

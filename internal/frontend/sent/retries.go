@@ -60,10 +60,10 @@ func latestRetry(ctx context.Context, node retrySource, first api.JobStatus) (ap
 		if err != nil {
 			return first, fmt.Errorf("looking for earlier retries: %w", err)
 		}
-		for _, st := range list.Jobs { // a node of an earlier release lists all jobs
+		for _, st := range list.Jobs {
 			isTrusted := st.Owner().Same(self.Owner()) || st.Owner().Same(first.Owner())
 			isKnown := slices.ContainsFunc(all, func(other api.JobStatus) bool { return other.Job == st.Job })
-			if st.RetryOf != retried || !isTrusted || isKnown {
+			if !isTrusted || isKnown {
 				continue
 			}
 			all = append(all, st)

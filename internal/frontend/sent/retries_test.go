@@ -14,15 +14,15 @@ import (
 	"github.com/meshnode/meshnode/protocol"
 )
 
-// history is a node of the member "me" that lists all its jobs for every query, newest first.
+// history is a node of the member "me" that knows some jobs, oldest first.
 type history []api.JobStatus
 
 func (history) Status(context.Context) (api.Status, error) { return api.Status{ID: "me"}, nil }
 
 func (h history) JobStatus(context.Context, protocol.CID) (api.JobStatus, error) { return h[0], nil }
 
-func (h history) FindJobs(context.Context, api.JobQuery) (api.JobList, error) {
-	jobs := slices.Clone(h)
+func (h history) FindJobs(_ context.Context, q api.JobQuery) (api.JobList, error) {
+	jobs := slices.DeleteFunc(slices.Clone(h), func(st api.JobStatus) bool { return st.RetryOf != q.RetryOf })
 	slices.Reverse(jobs)
 	return api.JobList{Jobs: jobs}, nil
 }

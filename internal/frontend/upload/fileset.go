@@ -17,8 +17,6 @@ const writeBuffer = 256 << 10
 
 // Node is the node that stores a file set.
 type Node interface {
-	// HasFileSets reports whether the node's release can store one.
-	HasFileSets(ctx context.Context) (bool, error)
 	// StoreFileSet is a StoreFunc for a tar file. It fails with api.ErrNoCapableNode if a worker cannot use it.
 	StoreFileSet(ctx context.Context, r io.Reader) (root protocol.CID, release func(), err error)
 	// HoldStored reports for each root whether the node has all of it, and keeps those until release is called.
@@ -41,9 +39,6 @@ func NewFileSet(ctx context.Context, node Node, report api.Progress) *FileSet {
 
 // Share implements bundle.Sharer.
 func (s *FileSet) Share(fill func(*fileset.TarWriter) error) (protocol.CID, error) {
-	if has, err := s.node.HasFileSets(s.ctx); err != nil || !has {
-		return "", err
-	}
 	t := start(s.ctx, s.node.StoreFileSet)
 	root, err := writeSet(t, fill)
 	if err != nil {

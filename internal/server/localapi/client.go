@@ -170,22 +170,6 @@ func (c *Client) Lost(ctx context.Context, err error) error {
 	return fmt.Errorf("%w: %s: %w", ErrGone, c.dir, err)
 }
 
-// Has reports whether the node has a route for POST whose path has no wildcard.
-func (c *Client) Has(ctx context.Context, r route.Route) (bool, error) {
-	resp, err := c.head(ctx, r)
-	return err == nil && resp.StatusCode != http.StatusNotFound, err
-}
-
-// head requests a route's path with the wrong method, which keeps the request from having an effect.
-func (c *Client) head(ctx context.Context, r route.Route) (*http.Response, error) {
-	_, path, _ := strings.Cut(r.Pattern, " ")
-	resp, err := c.Do(ctx, &route.Request{Method: http.MethodHead, URL: path, Quick: true})
-	if err == nil {
-		_ = resp.Body.Close()
-	}
-	return resp, err
-}
-
 // WaitGone waits until the node closes its socket, which it does when it exits. It returns false if
 // ctx is done first.
 func (c *Client) WaitGone(ctx context.Context) bool {

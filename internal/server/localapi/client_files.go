@@ -108,8 +108,8 @@ func (c *Client) findsSame(ctx context.Context, paths []string) (bool, error) {
 		}
 		found, err := route.Identify.Call(ctx, c, q)
 		switch {
-		case errors.Is(err, route.ErrOldNode), errors.Is(err, route.ErrSandboxed):
-			return true, nil // the first cannot tell, and the second refuses every path
+		case errors.Is(err, route.ErrSandboxed):
+			return true, nil // the node will refuse every path
 		case err != nil:
 			return false, err
 		case len(found) != len(batch):
@@ -163,19 +163,10 @@ func (c *Client) withCopies(ctx context.Context, names []*string, keepLinks bool
 
 // sendCopies copies sources to a directory that the node can read, and that exists until release is called.
 func (c *Client) sendCopies(ctx context.Context, sources []localfile.Source) (dir string, release func(), err error) {
-	accepted, err := c.Has(ctx, route.Copies.Route)
-	if err != nil {
-		return "", nil, err
-	}
 	ctx, cancel := context.WithCancel(ctx)
 	body, w := io.Pipe()
 	context.AfterFunc(ctx, func() { body.CloseWithError(context.Cause(ctx)) })
 	go func() { w.CloseWithError(localfile.Pack(w, sources)) }() // not awaited, because a read of a pipe cannot be interrupted
-	if !accepted {                                               // a node of an earlier release is assumed to share the temporary directory
-		defer cancel()
-		dir, err := localfile.Unpack(body, os.TempDir())
-		return dir, func() { localfile.Remove(dir) }, err
-	}
 	stored, ended := make(chan string, 1), make(chan error, 1)
 	go func() {
 		_, err := route.Copies.Call(ctx, c, route.Content{Upload: route.Upload{Body: body}}, func(f route.Directory) { stored <- f.Path })

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -13,8 +12,6 @@ import (
 	"time"
 
 	"github.com/meshnode/meshnode/api"
-	"github.com/meshnode/meshnode/internal/core/job/candidate"
-	"github.com/meshnode/meshnode/internal/core/job/jobquery"
 	"github.com/meshnode/meshnode/internal/server/localapi/route"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -31,10 +28,6 @@ func (c *Client) Submit(ctx context.Context, spec api.JobSpec, report api.Progre
 		reply, err = route.Submit.Call(ctx, c, route.Submission{JobSpec: own, Early: spec.Attached}, report)
 		return err
 	})
-	if errors.Is(err, route.ErrOldNode) && len(spec.LeftOut) > 0 { // the job runs the same without it
-		spec.LeftOut = nil
-		return c.Submit(ctx, spec, report)
-	}
 	return reply.Job, err
 }
 
@@ -123,39 +116,18 @@ func (c *Client) ListJobs(ctx context.Context, limit int) (api.JobList, error) {
 	return c.FindJobs(ctx, api.JobQuery{Limit: limit, CheckActors: true})
 }
 
-// FindJobs returns the jobs that a query selects, and how many members the list does not cover. For a node of an
-// earlier release, it applies the query itself to the list of all jobs.
+// FindJobs returns the jobs that a query selects, and how many members the list does not cover.
 func (c *Client) FindJobs(ctx context.Context, query api.JobQuery) (api.JobList, error) {
-	q, err := jobquery.Parse(query)
-	if err != nil {
-		return api.JobList{}, err
-	}
-	list, err := route.ListJobs.Call(ctx, c, route.EncodeJobQuery(query))
-	switch {
-	case errors.Is(err, route.ErrOldNode):
-		list.Jobs, err = c.Jobs(ctx)
-	case err != nil || list.Filtered:
-		return list, err
-	case q.Limit > 0 && len(list.Jobs) == q.Limit:
-		list, err = route.ListJobs.Call(ctx, c, route.JobQuery{})
-	}
-	q.Apply(&list)
-	return list, err
+	return route.ListJobs.Call(ctx, c, route.EncodeJobQuery(query))
 }
 
-// Candidates says for each member whether it can run a command. For a node of an earlier release, it applies the
-// node's function itself to the list of peers.
+// Candidates says for each member whether it can run a command.
 func (c *Client) Candidates(ctx context.Context, q api.CandidateQuery) (api.Candidates, error) {
 	query, err := json.Marshal(q)
 	if err != nil {
 		return api.Candidates{}, err
 	}
-	answer, err := route.Candidates.Call(ctx, c, route.Query{JSON: string(query)})
-	if !errors.Is(err, route.ErrOldNode) {
-		return answer, err
-	}
-	peers, silent, err := c.AllPeers(ctx)
-	return api.Candidates{Members: candidate.Answer(candidate.FromPeers(peers), q), Silent: silent}, err
+	return route.Candidates.Call(ctx, c, route.Query{JSON: string(query)})
 }
 
 // JobStatus returns the status of a job.
@@ -181,7 +153,7 @@ func (c *Client) FindTask(ctx context.Context, ref api.TaskRef, report func(api.
 // OpenSSH waits likewise, and returns a stream to the script's SSH server. It lasts until ctx is done or
 // it is closed.
 func (c *Client) OpenSSH(ctx context.Context, ref api.TaskRef) (io.ReadWriteCloser, error) {
-	return route.OpenSSH.Call(ctx, c, route.Script(ref), nil)
+	return route.OpenSSH.Call(ctx, c, route.Script(ref))
 }
 
 // Result writes the job's result to w.
@@ -209,11 +181,8 @@ func (c *Client) Logs(ctx context.Context, job protocol.CID, each func(api.LogEn
 	return err
 }
 
-// RunningLogs calls each with the latest lines of every run in progress. A node of an earlier release reports none.
+// RunningLogs calls each with the latest lines of every run in progress.
 func (c *Client) RunningLogs(ctx context.Context, job protocol.CID, each func(api.LogEntry) error) error {
-	if has, err := c.Has(ctx, route.RunningLogs.Route); !has {
-		return err
-	}
 	_, err := route.RunningLogs.Call(ctx, c, job, each)
 	return err
 }

@@ -3,7 +3,6 @@ package localapi
 import (
 	"bytes"
 	"context"
-	"errors"
 	"io"
 
 	"github.com/meshnode/meshnode/api"
@@ -22,23 +21,14 @@ func (c *Client) Peers(ctx context.Context) ([]api.Peer, error) {
 }
 
 // AllPeers returns the members of all regions, and the names of the regions that did not respond.
-// For a node of the first release, which has no regions, it returns Peers.
 func (c *Client) AllPeers(ctx context.Context) (peers []api.Peer, silent []string, err error) {
 	all, err := route.AllPeers.Call(ctx, c, route.None{})
-	if errors.Is(err, route.ErrOldNode) {
-		all.Peers, err = c.Peers(ctx)
-	}
 	return all.Peers, all.Silent, err
 }
 
-// Activity returns the pools of the node's region and the load of its machines. A node of an
-// earlier release reports none.
+// Activity returns the pools of the node's region and the load of its machines.
 func (c *Client) Activity(ctx context.Context) (api.Activity, error) {
-	all, err := route.Activity.Call(ctx, c, route.None{})
-	if errors.Is(err, route.ErrOldNode) {
-		return api.Activity{Pools: []api.Pool{}, Usage: []api.Usage{}}, nil
-	}
-	return all, err
+	return route.Activity.Call(ctx, c, route.None{})
 }
 
 // Checkup runs the node's health checks.
@@ -49,9 +39,6 @@ func (c *Client) Checkup(ctx context.Context) ([]api.Finding, error) {
 // Invite creates a join token.
 func (c *Client) Invite(ctx context.Context, o api.InviteOptions) (string, error) {
 	reply, err := route.Invite.Call(ctx, c, o)
-	if err == nil && (reply.Person != o.Person || reply.Ephemeral != o.Ephemeral) {
-		return "", route.ErrOldNode
-	}
 	return reply.Token, err
 }
 

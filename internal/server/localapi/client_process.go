@@ -38,7 +38,7 @@ func (e *WorkerError) Error() string { return e.Text }
 func (c *Client) OpenProcess(ctx context.Context, spec api.CallSpec) (*Process, error) {
 	spec.Process, spec.Once = true, true
 	body, _ := json.Marshal(spec) // cannot fail for strings and numbers
-	conn, err := route.Calls.Call(ctx, c, route.None{}, body)
+	conn, err := route.Calls.Call(ctx, c, route.None{})
 	if err != nil {
 		return nil, err
 	}

@@ -72,7 +72,7 @@ func pair(t *testing.T) (*localtest.Node, *Client) {
 // post sends JSON as it is, and returns the error of the client or of the node.
 func post(t *testing.T, c *Client, path, body string) error {
 	t.Helper()
-	resp, err := c.Do(t.Context(), &route.Request{Method: http.MethodPost, URL: path, Body: strings.NewReader(body), JSON: []byte(body)})
+	resp, err := c.Do(t.Context(), &route.Request{Method: http.MethodPost, URL: path, Body: strings.NewReader(body)})
 	if err != nil {
 		return err
 	}

@@ -2,7 +2,6 @@ package localapi
 
 import (
 	"context"
-	"errors"
 	"io"
 	"io/fs"
 	"os"
@@ -67,11 +66,7 @@ func (t *Tree) Remove(ctx context.Context, path string, all bool) error {
 
 // RemovePermanently is like Remove, but skips the trash.
 func (t *Tree) RemovePermanently(ctx context.Context, path string, all bool) error {
-	err := change(ctx, t, route.Remove, route.Name{Path: path, All: all, Permanent: true})
-	if errors.Is(err, route.ErrOldNode) { // it has no trash
-		return t.Remove(ctx, path, all)
-	}
-	return err
+	return change(ctx, t, route.Remove, route.Name{Path: path, All: all, Permanent: true})
 }
 
 // Copy copies a file, link or directory.
@@ -116,19 +111,7 @@ func (t *Tree) Write(ctx context.Context, info api.FileInfo, r io.Reader) (api.F
 
 // WriteHere is like Write, but does not wait for replication. Use Copied to wait for it.
 func (t *Tree) WriteHere(ctx context.Context, info api.FileInfo, r io.Reader) (api.FileInfo, error) {
-	if info.Base != nil && info.Base.Draft && t.refusesDrafts(ctx) {
-		base := *info.Base
-		base.Draft = false // the node's trash then keeps the draft too
-		info.Base = &base
-	}
 	return route.Write.Call(ctx, t.c, route.NewFile{Upload: route.Upload{Body: r}, Info: info, Here: true}, nil)
-}
-
-// refusesDrafts reports whether the node's release lacks api.Base.Draft. It asks with a request that has no content,
-// because an upload cannot be repeated.
-func (t *Tree) refusesDrafts(ctx context.Context) bool {
-	_, err := route.Stat.Call(ctx, t.c, route.Name{Path: "/", Info: &api.FileInfo{Base: &api.Base{Draft: true}}})
-	return errors.Is(err, route.ErrOldNode)
 }
 
 // Copied waits until a file written by WriteHere has been replicated.

@@ -24,7 +24,7 @@ var errNoDescriptors = errors.New("the connection to the node cannot carry a lis
 func (c *Client) ForwardService(ctx context.Context, job string, listener *net.TCPListener, note func(text string)) error {
 	var socket *net.UnixConn
 	trace := &httptrace.ClientTrace{GotConn: func(got httptrace.GotConnInfo) { socket, _ = got.Conn.(*net.UnixConn) }}
-	stream, err := route.Forward.Call(httptrace.WithClientTrace(ctx, trace), c, route.Service{Job: job}, nil)
+	stream, err := route.Forward.Call(httptrace.WithClientTrace(ctx, trace), c, route.Service{Job: job})
 	if err != nil {
 		return err
 	}

@@ -105,7 +105,7 @@ func (m member) run(ctx context.Context, ref api.TaskRef, command string) (strin
 }
 
 func (m member) echo(ctx context.Context, job string) error {
-	conn, err := route.DialPort.Call(ctx, m.socket, route.Port{Job: job}, nil)
+	conn, err := route.DialPort.Call(ctx, m.socket, route.Port{Job: job})
 	if err != nil {
 		return err
 	}
@@ -145,7 +145,7 @@ func TestEnteringScripts(t *testing.T) {
 		job := laptop.submit(t, spec, echoServer)
 		ok(t, laptop.echo(ctx, "web"))
 		for range 300 { // more than the socket's limit for other connections
-			conn, err := route.DialPort.Call(ctx, laptop.socket, route.Port{Job: job.String()}, nil)
+			conn, err := route.DialPort.Call(ctx, laptop.socket, route.Port{Job: job.String()})
 			ok(t, err)
 			defer conn.Close()
 		}
@@ -155,7 +155,7 @@ func TestEnteringScripts(t *testing.T) {
 		if _, err := worker.run(ctx, api.TaskRef{Job: "laptop/web"}, "true"); err == nil {
 			t.Error("a member with only the port has run a command")
 		}
-		_, err := route.DialPort.Call(ctx, laptop.socket, route.Port{Job: job.String(), Port: 1, TimeoutMS: 100}, nil)
+		_, err := route.DialPort.Call(ctx, laptop.socket, route.Port{Job: job.String(), Port: 1, TimeoutMS: 100})
 		fails(t, err, api.ErrPortClosed)
 		st, err := closed.socket.JobStatus(ctx, job)
 		ok(t, err)

@@ -137,7 +137,7 @@ func (s *server) job(r *http.Request, id protocol.CID) (any, error) {
 	v.Job = displayed(v.Job)
 	v.Stages = displayedStages(v.Stages)
 	v.Failures = rec.failedCommands(r.Context(), s.querier, v.Job)
-	if usage, known, _ := rec.usage.latest(r.Context(), s.querier); known { // a node of an earlier release has none
+	if usage, known, _ := rec.usage.latest(r.Context(), s.querier); known {
 		v.Usage = &usage
 	}
 	return v, nil

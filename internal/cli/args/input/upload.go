@@ -14,15 +14,9 @@ import (
 	"github.com/meshnode/meshnode/protocol"
 )
 
-// NewBundle is upload.NewBundle through a node's socket. A node of an earlier release gets a bundlefile.Spool instead.
-func NewBundle(ctx context.Context, c *localapi.Client, report api.Progress) (bundlefile.Writer, error) {
-	switch has, err := c.Has(ctx, route.Bundle.Route); {
-	case err != nil:
-		return nil, err
-	case !has:
-		return bundlefile.NewSpool()
-	}
-	return upload.NewBundle(ctx, socketStore{c}.storeBundle, report), nil
+// NewBundle is upload.NewBundle through a node's socket.
+func NewBundle(ctx context.Context, c *localapi.Client, report api.Progress) bundlefile.Writer {
+	return upload.NewBundle(ctx, socketStore{c}.storeBundle, report)
 }
 
 // NewFileSet is upload.NewFileSet through a node's socket.
@@ -38,10 +32,6 @@ func (s socketStore) storeBundle(ctx context.Context, r io.Reader) (protocol.CID
 		return route.Bundle.Call(ctx, s.client, route.Content{Upload: route.Upload{Body: r}}, report)
 	})
 	return root.CID, release, err
-}
-
-func (s socketStore) HasFileSets(ctx context.Context) (bool, error) {
-	return s.client.Has(ctx, route.FileSet.Route)
 }
 
 func (s socketStore) StoreFileSet(ctx context.Context, r io.Reader) (protocol.CID, func(), error) {

@@ -56,13 +56,12 @@ func checkSet(t *testing.T, got string) {
 // fill adds two members to a new bundle, and returns its name and its Close.
 func fill(t *testing.T, c *localapi.Client) (input string, release func() error) {
 	t.Helper()
-	set, err := NewBundle(t.Context(), c, nil)
-	ok(t, err)
+	set := NewBundle(t.Context(), c, nil)
 	for _, member := range []string{"one", "two"} {
-		_, err = set.Add(strings.NewReader(member))
+		_, err := set.Add(strings.NewReader(member))
 		ok(t, err)
 	}
-	input, err = set.Finish()
+	input, err := set.Finish()
 	ok(t, err)
 	return input, set.Close
 }
@@ -90,10 +89,9 @@ func TestFileSetReportsProgress(t *testing.T) {
 	_, c := pair(t)
 	const size = 8 << 20
 	var sent int64
-	set, err := NewBundle(t.Context(), c, func(done, _ int64) { sent = done })
-	ok(t, err)
+	set := NewBundle(t.Context(), c, func(done, _ int64) { sent = done })
 	defer set.Close()
-	_, err = set.Add(io.LimitReader(endless{}, size))
+	_, err := set.Add(io.LimitReader(endless{}, size))
 	ok(t, err)
 	if sent < size/2 {
 		t.Errorf("%d of %d bytes were reported", sent, size)
@@ -103,8 +101,7 @@ func TestFileSetReportsProgress(t *testing.T) {
 func TestFileSetReportsTheNodesError(t *testing.T) {
 	n, c := pair(t)
 	n.Fail("StoreBundle", api.ErrInput)
-	set, err := NewBundle(t.Context(), c, nil)
-	ok(t, err)
+	set := NewBundle(t.Context(), c, nil)
 	defer set.Close()
 	if _, err := set.Add(endless{}); !errors.Is(err, api.ErrInput) {
 		t.Errorf("got %v", err)
@@ -114,9 +111,8 @@ func TestFileSetReportsTheNodesError(t *testing.T) {
 func TestFileSetCanceled(t *testing.T) {
 	_, c := pair(t)
 	ctx, cancel := context.WithCancel(t.Context())
-	set, err := NewBundle(ctx, c, nil)
+	set := NewBundle(ctx, c, nil)
 	cancel()
-	ok(t, err)
 	defer set.Close()
 	if _, err := set.Add(endless{}); !errors.Is(err, context.Canceled) {
 		t.Errorf("got %v", err)

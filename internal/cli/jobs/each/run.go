@@ -74,15 +74,14 @@ func Run(ctx context.Context, home config.Home, p *plan.Plan, stdout, stderr io.
 	}
 	var set bundlefile.Writer
 	if o.OnEveryNode() && o.Image == nil { // this process sends the files, without a job
-		set, err = bundlefile.NewSpool()
+		if set, err = bundlefile.NewSpool(); err != nil {
+			return err
+		}
 	} else {
 		storing, release := context.WithCancel(ctx)
 		defer release()
 		p.Rules.Sharer = input.NewFileSet(storing, c, progress.Uploads(stderr, "storing files"))
-		set, err = input.NewBundle(storing, c, nil)
-	}
-	if err != nil {
-		return err
+		set = input.NewBundle(storing, c, nil)
 	}
 	defer set.Close()
 	env, planned, err := prepareEnvironment(ctx, home, p, stderr)

@@ -121,10 +121,7 @@ func (s *layerStore) pull(ctx context.Context, b oci.Blob, lock *pulllock.Lock) 
 		return stored{}, err
 	}
 	defer content.Close()
-	upload, err := input.NewBundle(ctx, s.client, nil)
-	if err != nil {
-		return stored{}, err
-	}
+	upload := input.NewBundle(ctx, s.client, nil)
 	defer upload.Close()
 	count := stream.Sink(func(p []byte) error {
 		lock.Beat()

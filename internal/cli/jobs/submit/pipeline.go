@@ -2,7 +2,6 @@ package submit
 
 import (
 	"context"
-	"fmt"
 	"io"
 	"os"
 
@@ -44,14 +43,6 @@ var transferLabels = map[pipeline.Transfer]string{pipeline.StoringFiles: "storin
 
 // socketNode implements pipeline.Node. It adds advice to the node's refusals.
 type socketNode struct{ *localapi.Client }
-
-func (n socketNode) CheckServices(ctx context.Context) error {
-	has, err := n.Has(ctx, route.Forward.Route)
-	if err == nil && !has {
-		return fmt.Errorf("%w, and does not support --replicas", route.ErrOldNode)
-	}
-	return err
-}
 
 func (n socketNode) CheckRunnable(ctx context.Context, spec api.JobSpec) error {
 	if err := pipeline.CheckRunnable(ctx, n, spec, script.Stage); err != nil {
@@ -107,7 +98,7 @@ func (n socketNames) Members(ctx context.Context) (pipeline.FindMember, error) {
 type socketStore struct{ client *localapi.Client }
 
 func (s socketStore) NewBundle(ctx context.Context, report api.Progress) (bundlefile.Writer, error) {
-	return input.NewBundle(ctx, s.client, report)
+	return input.NewBundle(ctx, s.client, report), nil
 }
 
 func (s socketStore) Block(ctx context.Context, id protocol.CID) ([]byte, error) {

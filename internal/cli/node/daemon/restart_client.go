@@ -54,10 +54,6 @@ func Restart(ctx context.Context, home config.Home, c *localapi.Client, now bool
 	r.Before = *p
 
 	r.Restart, err = route.Restart.Call(ctx, c, api.RestartOptions{Program: program, Now: now})
-	if errors.Is(err, route.ErrOldNode) {
-		return r, cause.WithHint(errors.New("the node runs an earlier release, which cannot keep its scripts through a restart"),
-			"this once, let them finish, and then "+coldRestart(home, p.Supervisor))
-	}
 	if errors.Is(err, api.ErrInput) {
 		return r, cause.WithHint(err, "nothing has changed; repeat the command once that is resolved")
 	}
@@ -76,14 +72,6 @@ func Restart(ctx context.Context, home config.Home, c *localapi.Client, now bool
 	r.Lost = after.Restart.Ended
 	r.Failure = after.RestartFailure
 	return r, nil
-}
-
-// coldRestart says how to stop a node and start it again.
-func coldRestart(home config.Home, s *Supervisor) string {
-	if s != nil {
-		return fmt.Sprintf("run: %s; %s", home.Command()+" stop", s.StartCommand())
-	}
-	return fmt.Sprintf("run %s stop, and start the node as before", home.Command())
 }
 
 // awaitAdoption waits until the process that was before has adopted its scripts in a new program, or again in

@@ -34,8 +34,7 @@ type Writer interface {
 	Close() error
 }
 
-// Spool is a Writer that copies the members into a temporary file. It serves readers in this
-// process, and nodes of earlier releases, which import the file at fixed offsets.
+// Spool is a Writer that copies the members into a temporary file. It serves readers in this process.
 type Spool struct {
 	*os.File
 	size int64

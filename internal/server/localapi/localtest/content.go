@@ -12,6 +12,7 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/cause"
+	"github.com/meshnode/meshnode/internal/base/localfile"
 	"github.com/meshnode/meshnode/internal/core/data/bundlefile"
 	"github.com/meshnode/meshnode/internal/core/data/car"
 	"github.com/meshnode/meshnode/internal/core/data/dag"
@@ -57,6 +58,13 @@ func (n *Node) handleContent(mux *http.ServeMux) {
 	route.Add.Handle(mux, n.add)
 	route.ImportCAR.Handle(mux, n.importCAR)
 	route.Bundle.Handle(mux, n.holdBundle)
+	route.FileSet.Handle(mux, n.holdFileSet)
+	answer(n, mux, route.Identify, "Identify", func(q route.Paths) (found []string) {
+		for _, path := range q.Paths {
+			found = append(found, localfile.Identity(string(path)))
+		}
+		return found
+	})
 	route.Cat.Handle(mux, func(ctx context.Context, c protocol.CID, w io.Writer) error {
 		data, err := n.file(ctx, "Cat", c)
 		_, failed := w.Write(data)
@@ -181,4 +189,20 @@ func (n *Node) holdBundle(ctx context.Context, q route.Content, report func(rout
 	defer n.mu.Unlock()
 	delete(n.files, set.CID)
 	return none, ctx.Err()
+}
+
+// holdFileSet stores the tar file of a set as a single block.
+func (n *Node) holdFileSet(ctx context.Context, q route.Content, report func(route.Root)) (route.None, error) {
+	data, err := io.ReadAll(q.Body)
+	if err != nil {
+		return route.None{}, err
+	}
+	root := rawCID(data)
+	if err := (blocks{n}).Put(ctx, root, data); err != nil {
+		return route.None{}, err
+	}
+
+	report(route.Root{CID: root})
+	<-ctx.Done()
+	return route.None{}, ctx.Err()
 }

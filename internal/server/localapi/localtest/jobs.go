@@ -2,6 +2,7 @@ package localtest
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"io"
 	"net/http"
@@ -10,6 +11,9 @@ import (
 	"strings"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/core/job/candidate"
+	"github.com/meshnode/meshnode/internal/core/job/jobname"
+	"github.com/meshnode/meshnode/internal/core/job/jobquery"
 	"github.com/meshnode/meshnode/internal/server/localapi/route"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -58,10 +62,38 @@ func (n *Node) handleJobs(mux *http.ServeMux) {
 		return append([]api.JobStatus{}, n.Seen[max(len(n.Seen)-1, 0):]...)
 	}
 	answer(n, mux, route.Jobs, "Jobs", jobs)
-	answer(n, mux, route.ListJobs, "Jobs", func(q route.JobQuery) api.JobList { return api.JobList{Jobs: jobs(q)} })
+	route.ListJobs.Handle(mux, func(ctx context.Context, q route.JobQuery) (api.JobList, error) {
+		asked, err := q.Decode()
+		if err != nil {
+			return api.JobList{}, err
+		}
+		query, err := jobquery.Parse(asked)
+		if err != nil {
+			return api.JobList{}, err
+		}
+		list := api.JobList{Jobs: jobs(q)}
+		query.Apply(&list)
+		return list, n.enter(ctx, "Jobs")
+	})
+	route.ResolveJob.Handle(mux, func(ctx context.Context, q route.JobName) (api.ResolvedJob, error) {
+		if err := n.enter(ctx, "Jobs"); err != nil {
+			return api.ResolvedJob{}, err
+		}
+		view := jobname.View{Self: n.State.ID, Jobs: jobs(route.JobQuery{}), Offline: n.State.Away, Members: n.admitted()}
+		view.Peers = func() []api.Peer { return n.Members }
+		return jobname.Resolve(view, q.Job, api.JobUse(q.Use))
+	})
+	route.Candidates.Handle(mux, func(ctx context.Context, q route.Query) (api.Candidates, error) {
+		var query api.CandidateQuery
+		if err := json.Unmarshal([]byte(q.JSON), &query); err != nil {
+			return api.Candidates{}, err
+		}
+		return api.Candidates{Members: candidate.Answer(candidate.FromPeers(n.Members), query)}, n.enter(ctx, "Peers")
+	})
 	describe(n, mux, route.JobStatus, "JobStatus", func(st api.JobStatus) api.JobStatus { return st })
 	describe(n, mux, route.Counters, "Counters", func(api.JobStatus) []api.Counter { return n.Counted })
 	describe(n, mux, route.Failures, "Failures", func(api.JobStatus) []api.CommandFailure { return nil })
+	describe(n, mux, route.JobCandidates, "JobCandidates", func(st api.JobStatus) []protocol.Candidate { return st.Candidates })
 	describe(n, mux, route.JobUsage, "JobUsage", func(api.JobStatus) api.JobUsage { return api.JobUsage{} })
 	describe(n, mux, route.Parts, "Parts", func(api.JobStatus) (parts []protocol.CID) {
 		for _, part := range n.PartFiles {
@@ -85,6 +117,10 @@ func (n *Node) handleJobs(mux *http.ServeMux) {
 	})
 	route.Logs.Handle(mux, func(ctx context.Context, job protocol.CID, each func(api.LogEntry) error) (route.None, error) {
 		_, err := replay(ctx, n, "Logs", job, n.Entries, each)
+		return route.None{}, err
+	})
+	route.RunningLogs.Handle(mux, func(ctx context.Context, job protocol.CID, _ func(api.LogEntry) error) (route.None, error) {
+		_, err := n.job(ctx, "RunningLogs", job)
 		return route.None{}, err
 	})
 	route.Runs.Handle(mux, func(ctx context.Context, job protocol.CID, each func(api.JobRun) error) (route.None, error) {

@@ -15,6 +15,9 @@ func (n *Node) handleMesh(mux *http.ServeMux) {
 	answer(n, mux, route.Status, "Status", func(route.None) api.Status { return n.State })
 	answer(n, mux, route.Peers, "Peers", func(route.None) []api.Peer { return n.Members })
 	answer(n, mux, route.AllPeers, "Peers", func(route.None) route.PeersReply { return route.PeersReply{Peers: n.Members} })
+	answer(n, mux, route.Activity, "Activity", func(route.None) api.Activity {
+		return api.Activity{Pools: []api.Pool{}, Usage: []api.Usage{}}
+	})
 	answer(n, mux, route.Checkup, "Checkup", func(route.None) []api.Finding { return n.Found })
 	answer(n, mux, route.Exposure, "Exposure", func(route.None) api.Exposure { return n.Exposed })
 	answer(n, mux, route.Short, "Short", func(route.None) api.Short { return n.Lacking })

@@ -11,7 +11,7 @@ import (
 	"github.com/meshnode/meshnode/protocol"
 )
 
-// JobQuery is an api.JobQuery in a URL. A node of an earlier release knows at most the limit.
+// JobQuery is an api.JobQuery in a URL.
 type JobQuery struct {
 	N           int    `url:"limit"`
 	AllOpen     bool   `url:"all_open"`

@@ -29,7 +29,6 @@ type Request struct {
 	Method, URL string
 	Body        io.Reader
 	Size        int64  // of the body, or 0 if it is unknown
-	JSON        []byte // the fields that the node must know, wherever the request carries them
 	Quick       bool   // the node answers within seconds
 	Upgrade     string // the protocol to switch to, if any
 }
@@ -114,8 +113,11 @@ func (r Route) encode(q any) (_ *Request, err error) {
 	for name, v := range all {
 		text := fmt.Sprint(v)
 		if v.Kind() == reflect.Struct {
-			out.JSON, err = json.Marshal(v.Interface())
-			text = string(out.JSON)
+			data, err := json.Marshal(v.Interface())
+			if err != nil {
+				return nil, fmt.Errorf("encoding a request: %w", err)
+			}
+			text = string(data)
 		}
 		if wildcard := "{" + name + "}"; strings.Contains(out.URL, wildcard) {
 			out.URL = strings.Replace(out.URL, wildcard, url.PathEscape(text), 1)
@@ -130,11 +132,11 @@ func (r Route) encode(q any) (_ *Request, err error) {
 		out.Body = &uploadReader{r: up.upload().Body}
 		out.Size = up.upload().Size
 	} else if body {
-		out.JSON, err = json.Marshal(q)
-		out.Body = bytes.NewReader(out.JSON)
-	}
-	if err != nil {
-		return nil, fmt.Errorf("encoding a request: %w", err)
+		data, err := json.Marshal(q)
+		if err != nil {
+			return nil, fmt.Errorf("encoding a request: %w", err)
+		}
+		out.Body = bytes.NewReader(data)
 	}
 	return out, nil
 }

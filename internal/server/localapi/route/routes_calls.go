@@ -45,7 +45,7 @@ const (
 	FrameOver    frame.Kind = 'Z' // ErrorBody; the last frame
 )
 
-// CallsVersion tells a client which features the node has, since earlier nodes ignore unknown fields.
+// CallsVersion tells the Python package of 0.6.0 which features the node has.
 // Version 2 has reservations and FrameCounts, and lets a worker that has started decline its node.
 // Version 3 has FrameFirst.
 const CallsVersion = 3

@@ -101,7 +101,7 @@ type (
 	// InviteReply holds a join token.
 	InviteReply struct {
 		Token string `json:"token"`
-		// These repeat the request, which a node of an earlier release would silently ignore.
+		// These repeat the request. The client of 0.6.0 fails without them.
 		Person    string `json:"person,omitempty"`
 		Ephemeral bool   `json:"ephemeral,omitempty"`
 	}

@@ -57,14 +57,13 @@ func (u Upgrade[Q]) Handle(mux *http.ServeMux, f func(r *http.Request, q Q, acce
 	})
 }
 
-// Call calls the route and returns the connection, which lasts until ctx is done or it is closed. First
-// is JSON that the caller is about to send on it, whose fields the node must know, or nil.
-func (u Upgrade[Q]) Call(ctx context.Context, conn Conn, q Q, first []byte) (io.ReadWriteCloser, error) {
+// Call calls the route and returns the connection, which lasts until ctx is done or it is closed.
+func (u Upgrade[Q]) Call(ctx context.Context, conn Conn, q Q) (io.ReadWriteCloser, error) {
 	request, err := u.Route.encode(&q)
 	if err != nil {
 		return nil, err
 	}
-	request.Upgrade, request.JSON = u.Protocol, first
+	request.Upgrade = u.Protocol
 	resp, err := send(ctx, conn, request)
 	if err != nil {
 		return nil, err

@@ -6,7 +6,7 @@ import { count, nanos, number, percent } from './format.js';
 
 // graph shows the stages, which stand in an order in which none reads a later one.
 export function graph(told) {
-  const stages = told.map((s) => ({ ...s, from: s.from || [], beside: s.beside || [] })); // an older node does not tell
+  const stages = told.map((s) => ({ ...s, from: s.from || [], beside: s.beside || [] }));
   const at = places(stages);
   const columns = Math.max(...at.map((p) => p.column)) + 1;
   const rows = Math.max(...at.map((p) => p.row)) + 1;
