@@ -17,7 +17,7 @@ from unittest import mock
 import machines
 
 from meshnode import jobs
-from meshnode._client import api
+from meshnode._client import api, release
 from meshnode._files import file_return
 from meshnode._files.file_receiver import Receiver
 from meshnode._jobs import progress, records, submission, written
@@ -42,6 +42,11 @@ class TestRecords(unittest.TestCase):
 
 
 class TestSlowNode(unittest.TestCase):
+    def setUp(self) -> None:
+        patched = mock.patch.object(release, "check")  # these nodes answer only one request
+        patched.start()
+        self.addCleanup(patched.stop)
+
     @mock.patch.multiple(api, WARN_SECONDS=0, _IDLE_SECONDS=0.001, _FROZEN_SECONDS=0.05)
     def test_a_request_ends(self) -> None:
         ours, theirs = socket.socketpair()

@@ -60,7 +60,7 @@ var areas = []area{
 	{dir: pythonPackage, files: "_caller/*_platforms.py _caller/*builds.py _caller/downloads.py _caller/indexes.py",
 		python: "test_build_plans.py test_locks.py test_other_platforms.py test_python_env.py"},
 	{dir: pythonPackage, files: "_client ports.py",
-		python: "test_content.py test_mesh.py test_own_node.py test_placement.py test_ports.py test_request_fields.py"},
+		python: "test_content.py test_mesh.py test_old_nodes.py test_own_node.py test_placement.py test_ports.py"},
 	{dir: pythonPackage, files: "_client/mounts.py", python: "test_mounts.py"},
 	{dir: pythonPackage, files: "_durable", python: "test_durable.py"},
 	{dir: pythonPackage, files: "_files", python: "test_file* test_front_ends.py test_local_files.py test_package_cache.py"},

@@ -18,7 +18,7 @@ from typing import Any, Callable, TypeVar
 
 from .._system.output import report
 from ..errors import MeshError, NotRunningError
-from . import node, request_fields
+from . import node, release
 from .connection import WARN_SECONDS, answers, format_error
 
 # The most bytes of one read for a body, and for a line. What follows a line is copied twice.
@@ -171,18 +171,17 @@ def request(connection: socket.socket, path: str, body: Any = None, idle: Idle |
     """Is like read, on a new connection to the node, which it closes."""
     parts = () if body is None else (json.dumps(body).encode(),)
     with connection:
-        yield from Exchange(connection, idle).request("POST" if parts else "GET", path, parts, body)
+        yield from Exchange(connection, idle).request("POST" if parts else "GET", path, parts)
 
 
 class Upload:
     """A POST whose body is sent in pieces, and whose response is a stream."""
 
-    def __init__(self, connection: socket.socket, path: str, fields: Any = None) -> None:
-        """fields is the JSON value in the path's query, if it has one."""
+    def __init__(self, connection: socket.socket, path: str) -> None:
         self._socket = connection
         self._exchange = Exchange(connection)
         try:
-            self._exchange.begin("POST", path, "Transfer-Encoding: chunked", fields)
+            self._exchange.begin("POST", path, "Transfer-Encoding: chunked")
         except BaseException:
             connection.close()
             raise
@@ -236,17 +235,17 @@ class Exchange:
         self._buffer = bytearray()
         connection.settimeout(_IDLE_SECONDS)
 
-    def request(self, method: str, path: str, body: Sequence[bytes], fields: Any = None) -> Iterator[bytes]:
+    def request(self, method: str, path: str, body: Sequence[bytes]) -> Iterator[bytes]:
         """Sends a request whose body is in parts, and returns the pieces of the response."""
-        self.begin(method, path, f"Content-Length: {sum(map(len, body))}", fields)
+        self.begin(method, path, f"Content-Length: {sum(map(len, body))}")
         self.send(*body)
         return self.response()
 
-    def begin(self, method: str, path: str, framing: str, fields: Any) -> None:
-        """Sends the header, unless the node would ignore a part of fields, the request's JSON value."""
+    def begin(self, method: str, path: str, framing: str) -> None:
+        """Sends the header, unless the node's release is too old."""
         self._route = path.partition("?")[0]
-        request_fields.check(self._route, fields, self._ask)
-        lines = f"{method} {path} HTTP/1.1", "Host: meshnode", "Connection: close", request_fields.STRICT, framing
+        release.check(directory(), self._ask)
+        lines = f"{method} {path} HTTP/1.1", "Host: meshnode", "Connection: close", release.STRICT, framing
         self.send("\r\n".join([*lines, "", ""]).encode())
 
     def send(self, *parts: bytes | bytearray | memoryview) -> None:

@@ -12,7 +12,7 @@ from typing import Any
 
 from .._system.output import report
 from ..errors import MeshError, NotRunningError
-from .request_fields import STRICT
+from . import release
 
 # Seconds without an answer before the user is warned, and before opening a session fails.
 WARN_SECONDS = 10
@@ -46,10 +46,11 @@ class Connection:
         self, path: str = "/v1/calls", protocol: str = "meshnode-calls/1", purpose: str = "run pools", job: str = ""
     ) -> bytes:
         """Switches a connection to the node's local API to another protocol, and returns the response's header."""
+        release.check(self.directory, self.handshake)
         request = f"POST {path} HTTP/1.1\r\nHost: meshnode\r\nConnection: Upgrade\r\nUpgrade: {protocol}\r\n"
         if job:  # whose task makes the request
             request += f"X-Meshnode-Job: {job}\r\n"
-        head = self.handshake(f"{request}{STRICT}\r\nContent-Length: 0\r\n\r\n".encode())
+        head = self.handshake(f"{request}{release.STRICT}\r\nContent-Length: 0\r\n\r\n".encode())
         status = head.split(b" ", 2)[1]
         if status == b"101":
             return head

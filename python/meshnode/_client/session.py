@@ -23,7 +23,6 @@ from .._system.output import report, show
 from .._wire import frames
 from .._wire.link import Link, WorkQueue
 from ..errors import ClosedError, MeshError, WorkerDiedError
-from . import request_fields
 from .connection import WARN_SECONDS, Connection, format_error
 from .progress import Failures, program_name
 
@@ -104,7 +103,6 @@ class Session:
         spec = {**options._asdict(), "name": options.name or program_name(), "once": True, "inside": inside}
         spec["listed"] = options.process and bool(options.name)
         try:
-            request_fields.check("/v1/calls", spec, connection.handshake)
             connection.upgrade()
         except BaseException:
             connection.socket.close()

@@ -116,7 +116,7 @@ class Upload:
         make_parents(self._path)
         query = urllib.parse.urlencode({"info": json.dumps(info, ensure_ascii=False)})
         with _translated(self._path):
-            self._upload = api.Upload(_connect(), f"/v1/fs/write?{query}", info)
+            self._upload = api.Upload(_connect(), f"/v1/fs/write?{query}")
 
     def send(self, data: bytes | bytearray | memoryview) -> None:
         with _translated(self._path):
