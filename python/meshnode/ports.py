@@ -50,7 +50,7 @@ def dial(job: str, port: int | None = None, *, task: int | None = None, timeout:
     caller = urllib.parse.quote(os.environ.get("MESHNODE_JOB", ""))
     connection = _connect()
     try:
-        connection.upgrade(f"/v1/access/port?{urllib.parse.urlencode(query)}", "meshnode-port/1", "reach ports", caller)
+        connection.upgrade(f"/v1/access/port?{urllib.parse.urlencode(query)}", "meshnode-port/1", caller)
     except BaseException as e:
         connection.socket.close()
         if isinstance(e, RefusedError) and e.code in _ERRORS:

@@ -58,9 +58,6 @@ class Runner:
     def prepare(self):
         pass
 
-    def reads_in_place(self):
-        return True
-
     def read(self, entry, start, end):
         return self._stored[entry["cid"]][start : min(end, entry["size"])]
 

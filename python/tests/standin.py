@@ -36,7 +36,7 @@ class StandIn:
         self.environment: dict[str, str] = {}  # of workers
         self.deaf = False  # whether new connections get no answer
         self.drops = 0  # how many new connections it closes, as a node does with one that stays unused
-        self.cache: Any = None  # a FakeCache; without one, the program relays its files, as for an earlier release
+        self.cache: Any = None  # a FakeCache; without one, the program relays its files
         self.sessions: list[_Session] = []
         self._listener = socket.socket(socket.AF_UNIX)
         self._listener.bind(os.path.join(self.folder, "meshnode.sock"))
@@ -189,7 +189,7 @@ class _Session:
             self.options = json.loads(body)
             wanted = 1 if self.options["process"] else min(self.options["workers"] or self.node.slots, self.node.slots)
             self.wanted = wanted
-            self._send(frames.WORKERS, json.dumps({"workers": wanted, "nodes": ["standin"], "version": 2}).encode())
+            self._send(frames.WORKERS, json.dumps({"workers": wanted, "nodes": ["standin"]}).encode())
         elif kind == frames.CALL:
             while self.numbers < self.wanted:  # like a node, it starts no worker before the first call
                 self._start()

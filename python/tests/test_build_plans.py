@@ -96,7 +96,7 @@ class TestFromMac(unittest.TestCase):
             (peer("no wheel", "arm64", slots=64), {}, ["server"]),
             (peer("too old", "amd64", "glibc-2.17"), {}, ["server"]),
             (peer("older", "amd64", "glibc-2.31"), {}, ["older", "server"]),
-            (peer("earlier release", "amd64", capabilities=[]), {}, ["earlier release", "server"]),
+            (peer("new member", "amd64", capabilities=[]), {}, ["new member", "server"]),
         ]
         for other, require, names in cases:
             with self.subTest(other=other, require=require):
@@ -190,18 +190,10 @@ class TestFromMac(unittest.TestCase):
             ([{"members": members(server, starting)}, both], True),
             ([near, both], True),
             ([near, {**near, "silent": ["far"]}], False),
-            ([None, {"peers": [server, mac]}], True),  # a node of an earlier release
         ]
         for answers, ready in cases:
             with mock.patch.object(connection, "ask", side_effect=answers):
                 self.assertEqual([w.ready for w in worker_platforms.capable({}) if w.is_like_this_machine()], [ready])
-
-    def test_an_old_node_cannot_choose_between_platforms(self) -> None:
-        server, mac = peer("server", "amd64"), peer("mac", "arm64", "macOS-14.5")
-        with mock.patch.object(connection, "ask", side_effect=[None, {"peers": [server]}]):
-            self.assertEqual(len(worker_platforms.capable({"cores": 2})), 1)
-        with mock.patch.object(connection, "ask", side_effect=[None, {"peers": [server, mac]}]):
-            self.assertRaisesRegex(MeshError, "update and restart", worker_platforms.capable, {"cores": 2})
 
     def test_an_index_of_pip_alone_stops_the_uv_in_path(self) -> None:
         (self.home / "pip.conf").write_text("[global]\nextra-index-url =\n  http://127.0.0.1:1/simple\n")

@@ -173,18 +173,23 @@ class TestFiles(MeshTest):
         output, _ = self.run_program("""
             from meshnode._client import api
             from meshnode._jobs import archives
-            archives.Archiver._refusal = api.NodeError("a node runs an earlier release")
+            store_together = archives.Archiver.store_together
+            def store_only_one(self, sets):
+                if len(sets) > 1:
+                    raise api.NodeError("there are too many files")
+                return store_together(self, sets)
+            archives.Archiver.store_together = store_only_one
             def work(name):
                 open(name, "w").write(open("config.txt").read() + open("data/.hidden").read())
                 return sorted(os.listdir("data"))
             print(*meshnode.submit(work, ["out"], files=["data", "config.txt"]).results(), open("out").read())
             try:
-                meshnode.submit(work, ["out"], checkpoint=True)
+                meshnode.submit(work, ["out"], files=["data"], checkpoint=True)
             except meshnode.MeshError as e:
                 print(e)
         """)
         self.assertEqual(output[0], "['.hidden', 'blank', 'empty'] onetext")
-        self.assertEqual(output[1:], ["cannot submit a job with checkpoints: a node runs an earlier release"])
+        self.assertEqual(output[1:], ["cannot submit a job with checkpoints: there are too many files"])
 
     def test_patterns_parents_and_links(self) -> None:
         hub = self.home / ".cache" / "models--name"

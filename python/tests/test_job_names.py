@@ -23,11 +23,6 @@ def show(call):
 def results(*names):
     for name in names:
         show(lambda: meshnode.attach(name).results())
-
-def use_old_node():
-    from meshnode._client import api
-    call = api.call
-    api.call = lambda path, *args, **options: call(path.replace("/names/", "/absent/"), *args, **options)
 """
 
 
@@ -57,7 +52,6 @@ class TestJobNames(MeshTest):
         output = self.run_on("laptop", "results('a & b', 'box1/a & b', 'guest/a & b')")
         self.assertEqual(output, ["['laptop']", "['box1']", "['guest']"])
         self.assertIn('"guest/a & b" is newer', self.notes)
-        self.assertEqual(self.run_on("laptop", "use_old_node(); results('a & b')"), ["['laptop']"])
 
         output = self.run_on("box2", "results('a & b'); show(meshnode.attach('a & b').cancel)")
         self.assertEqual(output, ["['box1']", "MeshError"])
@@ -86,21 +80,19 @@ class TestJobNames(MeshTest):
             show(lambda: meshnode.spark.attach("rdd"))
             show(meshnode.spark.attach("guest/rdd").result)
             results("gift", "guest/gift", "gift (retry 1)", {job!r})
-            use_old_node()
-            results("gift", {job!r})
             """,
         )
-        self.assertEqual(output, ["UnknownJobError", "[7]"] + ["UnknownJobError", "[1]"] * 3)
+        self.assertEqual(output, ["UnknownJobError", "[7]"] + ["UnknownJobError", "[1]"] * 2)
 
     def test_untrusted_retry(self) -> None:
         self.run_on("laptop", "meshnode.submit(int, ['x'], name='mine').errors()")
         self.run_on("guest", "meshnode.attach('mine').retry(len).results()")
-        output = self.run_on("laptop", "results('mine', 'guest/mine (retry 1)'); use_old_node(); results('mine')")
-        self.assertEqual(output, ["JobError", "[1]", "JobError"])
+        output = self.run_on("laptop", "results('mine', 'guest/mine (retry 1)')")
+        self.assertEqual(output, ["JobError", "[1]"])
         self.assertIn("ignoring job", self.notes)
 
         self.run_on("box1", "meshnode.attach('mine').retry(str).results()")
-        self.assertEqual(self.run_on("box2", "results('mine'); use_old_node(); results('mine')"), ["['x']", "['x']"])
+        self.assertEqual(self.run_on("box2", "results('mine')"), ["['x']"])
 
     def test_trusted_retry_of_untrusted_job(self) -> None:
         self.run_on("guest", "meshnode.submit(int, ['5', 'x'], name='theirs').errors()")

@@ -69,12 +69,11 @@ def wait_for(path):
 class TestKeyword(unittest.TestCase):
     def test_valid(self) -> None:
         read_only = {"path": "/a:1", "target": "/b", "writable": False}
-        labels = ["meshnode/mounts"]
         self.assertEqual(placement.check(mounts=[]), {})
-        self.assertEqual(placement.check(mounts="mesh://a:1/:/b/"), {"mounts": [read_only], "labels": labels})
+        self.assertEqual(placement.check(mounts="mesh://a:1/:/b/"), {"mounts": [read_only]})
         self.assertEqual(
             placement.check(mounts=("mesh:/a:1:/b:ro", "mesh:/:/c:rw"), require="ssd"),
-            {"mounts": [read_only, {"path": "/", "target": "/c", "writable": True}], "labels": ["ssd", *labels]},
+            {"mounts": [read_only, {"path": "/", "target": "/c", "writable": True}], "labels": ["ssd"]},
         )
 
     def test_invalid(self) -> None:

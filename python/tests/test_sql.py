@@ -24,7 +24,6 @@ import meshnode
 from meshnode._client import api
 from meshnode._files import local_files
 from meshnode._sql import places, references, stages
-from meshnode.spark import _runner
 from meshnode.spark.job import Job, SparkException
 
 LONG = bool(os.environ.get("MESHNODE_TEST_LONG"))
@@ -243,8 +242,6 @@ class TestMesh(QueryTest):
         query, _ = self.write_numbers("numbers.csv", 2)
         joined = f"SELECT total, count(*) FROM ({query}), 'texts/*.csv' GROUP BY ALL"
         with mock.patch.object(local_files, "add", side_effect=AssertionError("a file was uploaded")):
-            self.check(joined, divided=True, split=1 << 20)
-        with mock.patch.object(_runner.Runner, "reads_in_place", return_value=False):  # as with an earlier release
             self.check(joined, divided=True, split=1 << 20)
 
     def test_parts_follow_a_spread_file(self):

@@ -133,7 +133,7 @@ func (s *session) apply(w *writer, q *request, data []byte) error {
 		if err := s.claim(to); err != nil {
 			return err
 		}
-		return s.makeDir(to, cmp.Or(fs.FileMode(q.Mode), 0o777), false) // earlier packages send no mode
+		return s.makeDir(to, fs.FileMode(q.Mode), false)
 	case actionRmdir:
 		if !s.leavesThroughLink(to) && !s.wasRespelled(to) {
 			_ = syscall.Rmdir(to) // it may have files that the writer never had

@@ -59,7 +59,7 @@ class Supplier:
 
     def leave_out(self, session: Session, node: str, reason: str) -> bool:
         """Reports whether a worker should hand its call to the other nodes, which the last node cannot do."""
-        if session.version < 2 or self._left_out.union([node]).issuperset(session.nodes):
+        if self._left_out.union([node]).issuperset(session.nodes):
             return False
         self._left_out.add(node)
         text = f"{node} is left out: {reason}"

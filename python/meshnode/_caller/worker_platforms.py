@@ -16,13 +16,12 @@ from .._client import api, connection
 from .._packages import wheel_tags
 from .._packages.interpreters import VERSION
 from .._packages.wheel_tags import Platform
-from ..errors import MeshError
 
 _LIBC, _PYTHONS, _IMAGES = "meshnode/libc", "meshnode/pythons", "meshnode/images"
 
 # What uname calls the architectures that Go names differently, except that macOS says arm64.
 _MACHINES = {"amd64": "x86_64", "arm64": "aarch64", "386": "i686", "arm": "armv7l"}
-# Assumed for an image and for a node of an earlier release. Most wheels need no more.
+# Assumed for an image and for a node that has not reported. Most wheels need no more.
 _USUAL = {"linux": "glibc-2.28", "darwin": "macOS-14.0"}
 
 # The values of protocol.Obstacle with which a member may run a job, now or later.
@@ -63,7 +62,7 @@ def capable(require: Mapping[str, Any]) -> list[Worker]:
         if not starting or time.monotonic() > deadline:
             return _in_all_regions(require) or workers
         time.sleep(_REPORT_POLL)
-    return _on_old_node(require)
+    return []  # no node lists them, so each worker decides for itself
 
 
 def _ask(require: Mapping[str, Any], own_region: bool) -> Any:
@@ -80,22 +79,6 @@ def _in_all_regions(require: Mapping[str, Any]) -> list[Worker]:
     here = wheel_tags.current()
     silent = [Worker(name, (), here, lacks_python=False, slots=0, ready=False) for name in answer["silent"]]
     return [*among(answer["members"], require), *silent]
-
-
-def _on_old_node(require: Mapping[str, Any]) -> list[Worker]:
-    """Returns all workers, which is as good as the node's answer unless a requirement chooses between platforms.
-
-    Without a node that lists them, it returns none, and each worker decides for itself.
-    """
-    answer = connection.ask(api.directory(), "/v1/regions/peers") or {"peers": []}
-    members = [{"peer": peer, "obstacle": ""} for peer in answer["peers"] if "exec" in (peer["kinds"] or ())]
-    workers = among(members, require)
-    if any(require.values()) and len({worker.labels for worker in workers if worker.labels}) > 1:
-        raise MeshError(
-            "the node runs an older release, which cannot say which of the workers' platforms meet the job's "
-            "requirements: update and restart it"
-        )
-    return workers
 
 
 def among(members: list[dict[str, Any]], require: Mapping[str, Any]) -> list[Worker]:

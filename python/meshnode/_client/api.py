@@ -36,9 +36,6 @@ _STARTUP_DELAYS = (0.5, 2, 5)
 # A limit in a job's specification that is never reached.
 NO_LIMIT = 1 << 60
 
-# The code of a NodeError if the node lacks the route, because it runs an earlier release.
-NO_ROUTE = "no_route"
-
 # The cause of a NodeError if the nodes that know a job are out of reach. The node's waits outlast that.
 CUT_OFF = "cut_off"
 
@@ -78,15 +75,6 @@ def directory() -> str:
 def call(path: str, body: Any = None, idle: Idle | None = None) -> Any:
     """Returns a JSON response. The request is a POST if it has a body."""
     return json.loads(b"".join(read(path, body, idle)))
-
-
-def has(path: str) -> bool:
-    """Reports whether the node has a route for POST. Asking with GET has no effect."""
-    try:
-        call(path)
-    except NodeError as e:
-        return e.code != NO_ROUTE
-    return True
 
 
 def stream(path: str, idle: Idle | None = None) -> Iterator[dict[str, Any]]:
@@ -264,8 +252,7 @@ class Exchange:
             text = b"".join(pieces).decode(errors="replace")
             if text.startswith("{"):
                 raise _error(json.loads(text))
-            text = f"the local node answered {self._route} with {text.strip()!r}: update and restart it"
-            raise NodeError(text, NO_ROUTE if status == b"404" else "")
+            raise NodeError(f"the local node answered {self._route} with {text.strip()!r}: update and restart it")
         yield from pieces
 
     def converse(self, message: Any) -> dict[str, Any] | None:

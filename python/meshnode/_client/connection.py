@@ -42,9 +42,7 @@ class Connection:
         self._own = own
         self._waits = waits
 
-    def upgrade(
-        self, path: str = "/v1/calls", protocol: str = "meshnode-calls/1", purpose: str = "run pools", job: str = ""
-    ) -> bytes:
+    def upgrade(self, path: str = "/v1/calls", protocol: str = "meshnode-calls/1", job: str = "") -> bytes:
         """Switches a connection to the node's local API to another protocol, and returns the response's header."""
         release.check(self.directory, self.handshake)
         request = f"POST {path} HTTP/1.1\r\nHost: meshnode\r\nConnection: Upgrade\r\nUpgrade: {protocol}\r\n"
@@ -54,8 +52,6 @@ class Connection:
         status = head.split(b" ", 2)[1]
         if status == b"101":
             return head
-        if status == b"404" and b"json" not in head:
-            raise MeshError(f"the local node is too old to {purpose}: update and restart it")
         self.socket.settimeout(5)
         length = re.search(rb"(?im)^content-length:(.*)", head)
         try:

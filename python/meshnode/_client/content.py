@@ -113,7 +113,7 @@ class _Windows:
             window = Window(connection)
         except NotRunningError:
             raise
-        except (MeshError, OSError):  # an earlier release, an old kernel, or a limit of the node or this process
+        except (MeshError, OSError):  # an old kernel, or a limit of the node or this process
             self._refusals = {directory: time.monotonic()}
             return None
         self._all.add(window)

@@ -7,8 +7,6 @@ import re
 from collections.abc import Iterable, Mapping
 from typing import Any
 
-LABEL = "meshnode/mounts"  # see protocol.LabelMounts
-
 _MOUNT = re.compile(r"mesh:(/.*):(/[^:]*)(?::(rw|ro))?", re.DOTALL)
 
 

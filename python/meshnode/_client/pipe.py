@@ -32,7 +32,7 @@ class Pipe:
         if name:
             path += f"?name={urllib.parse.quote(name)}"
         try:
-            head = connection.upgrade(path, "meshnode-pipe/1", "connect workers")
+            head = connection.upgrade(path, "meshnode-pipe/1")
         except BaseException:
             connection.socket.close()
             raise

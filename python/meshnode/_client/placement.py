@@ -7,7 +7,7 @@ import re
 from collections.abc import Iterable, Mapping
 from typing import Any, Union
 
-from .mounts import LABEL as MOUNTS_LABEL, parse as parse_mounts
+from .mounts import parse as parse_mounts
 
 Size = Union[int, float, str]  # bytes, or a string such as "8GiB"
 Names = Union[str, Iterable[str]]
@@ -71,8 +71,6 @@ def check(
         raise ValueError("nodes must name at least one node")
     if gpus == 0 and gpu_memory is not None:
         raise ValueError("gpu_memory cannot be combined with gpus=0")
-    if fields["mounts"]:  # an earlier release may drop the mounts of a nested pool, and workers then see the label
-        fields["labels"] = [*(fields["labels"] or ()), MOUNTS_LABEL]
     return {name: value for name, value in fields.items() if value}
 
 

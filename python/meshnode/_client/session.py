@@ -92,7 +92,6 @@ class Session:
         self._end_expected = options.process  # whether the node is expected to close the session
         self.workers = 0
         self.nodes: list[str] = []
-        self.version = 1  # of the node's side of the protocol
         self.failures = Failures(bool(options.secrets))
         self._counts = {"done": 0, "total": 0, "failed": 0}  # the counts that were last sent
         self._notes: dict[str, None] = {}
@@ -152,8 +151,7 @@ class Session:
 
     def set_first_call(self, data: bytes) -> None:
         """Makes each worker answer this call before it gets any other. It must precede all calls."""
-        if self.version >= 3:  # an earlier release would end the session
-            self._try_send(frames.FIRST, data)
+        self._try_send(frames.FIRST, data)
 
     def exclusive(self) -> contextlib.AbstractContextManager[Any]:
         """Returns a context manager in which no other thread sends, so no new worker is welcomed."""
@@ -161,9 +159,8 @@ class Session:
 
     def send_progress(self, done: int, total: int) -> None:
         """Tells the node how many of the pool's tasks are done, and about their failures, for display."""
-        if self.version >= 2:  # an earlier release would end the session
-            with self._sending:
-                self._try_send(frames.PROGRESS, self._progress(done, total))
+        with self._sending:
+            self._try_send(frames.PROGRESS, self._progress(done, total))
 
     def note(self, text: str) -> None:
         """Adds a line to the error with which the session may fail."""
@@ -196,7 +193,7 @@ class Session:
         return json.dumps({**self._counts, "error": self.failures.latest}).encode()
 
     def _has_unreported_failures(self) -> bool:
-        return self.version >= 2 and self.failures.count > self._counts["failed"]
+        return self.failures.count > self._counts["failed"]
 
     def _report_last_failures(self) -> None:
         """Reports the exception that may be closing the pool, unless the node has stopped reading."""
@@ -284,7 +281,8 @@ class Session:
             self._link(number).received(body[frames.NUMBER.size :])
         elif kind == frames.WORKERS:
             staff = json.loads(body)
-            self.workers, self.nodes, self.version = staff["workers"], staff["nodes"], staff.get("version", 1)
+            self.workers = staff["workers"]
+            self.nodes = staff["nodes"]
             self._opened.set()
         elif kind == frames.LOG:
             text = json.loads(body)["text"]

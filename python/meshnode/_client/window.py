@@ -44,7 +44,7 @@ class Window:
         """Takes over a new connection. It raises OSError or MeshError if the node or the system has no windows."""
         self.directory = connection.directory
         try:
-            connection.upgrade("/v1/window", "meshnode-window/1", "share memory")
+            connection.upgrade("/v1/window", "meshnode-window/1")
             self._memory = _receive_memory(connection.socket)
         except BaseException:
             connection.socket.close()

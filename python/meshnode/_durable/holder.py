@@ -46,7 +46,7 @@ def hold(target: Any, register: str, max_restarts: int, takes_slots: bool, item:
     try:
         record.read(register)
     except MeshError as e:
-        if getattr(e, "code", None) in ("", "old_node", "sandboxed"):
+        if getattr(e, "code", None) == "sandboxed":
             raise task.Unavailable(f"it cannot run durable actors: {e}") from None
     if not takes_slots:
         environment.yield_slots()

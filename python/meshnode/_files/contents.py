@@ -91,7 +91,7 @@ class Archive(NamedTuple):
     digest: str
     cid: str
     size: int
-    plain: bool  # whether the CID is that of its tar file
+    plain: bool  # whether the CID is that of its tar file, as in some jobs that earlier releases have stored
 
 
 def memos() -> str:

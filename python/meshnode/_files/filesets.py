@@ -49,17 +49,12 @@ def decode(pieces: Iterable[bytes]) -> Iterator[Entry]:
 def stored(pieces: Iterable[bytes]) -> Iterator[str]:
     """Stores a tar file as a set on the local node, and yields its CID. The node keeps it during the block.
 
-    It raises NodeError if the node has no room, or if it or a worker runs an earlier release.
+    It raises NodeError if the node has no room, or if the set has too many files.
     """
     with contextlib.closing(api.Upload(api.connect(), "/v1/filesets")) as upload:
         for piece in pieces:
             upload.send(piece)
         yield upload.hold()["cid"]
-
-
-def read(cid: str) -> Iterator[bytes]:
-    """Yields a stored set as a tar file, in pieces."""
-    return api.read(f"/v1/filesets/{cid}")
 
 
 def _entries(files: FileSet, links: bool) -> Iterator[bytes]:

@@ -145,7 +145,7 @@ def _finds_same(paths: list[str]) -> bool:
         try:
             found = api.call("/v1/local/identify", {"paths": encoded})
         except api.NodeError as e:
-            if e.code in (api.NO_ROUTE, "sandboxed"):  # the first cannot tell, and the second refuses every path
+            if e.code == "sandboxed":  # the node will refuse every path
                 return True
             raise
         for path, identity in zip(batch, found):
@@ -166,19 +166,10 @@ def _copied(sources: dict[str, str]) -> Iterator[str]:
             if entry != path and not os.path.isdir(entry) and not os.path.isfile(entry):
                 raise MeshError(f"{entry} is neither a file nor a directory: remove it, or copy its data to a file")
             files[name + entry[len(path) :]] = entry
-    if api.has("/v1/local/copies"):
-        with contextlib.closing(api.Upload(api.connect(), "/v1/local/copies")) as upload:
-            for piece in _tar(files):
-                upload.send(piece)
-            yield upload.hold()["path"]
-        return
-    with tempfile.TemporaryDirectory(prefix="meshnode-") as directory:  # an earlier release is assumed to see it
-        for name, path in files.items():
-            copy = os.path.join(directory, name)
-            os.makedirs(copy if os.path.isdir(path) else os.path.dirname(copy), exist_ok=True)
-            if not os.path.isdir(path):
-                shutil.copy(path, copy)
-        yield os.path.abspath(directory)
+    with contextlib.closing(api.Upload(api.connect(), "/v1/local/copies")) as upload:
+        for piece in _tar(files):
+            upload.send(piece)
+        yield upload.hold()["path"]
 
 
 def _tar(files: dict[str, str]) -> Iterator[bytes]:

@@ -2,7 +2,7 @@
 
 The node fetches, unpacks, relocates, checks and evicts them; see the Go package
 internal/feature/environments/envcache. A worker holds a shared flock on each entry that it uses. If the node cannot
-provide a set, because it runs an earlier release or serves no socket, the worker unpacks a copy for itself.
+provide a set, for example because it serves no socket, the worker unpacks a copy for itself.
 """
 
 from __future__ import annotations

@@ -2,7 +2,7 @@
 
 When a node first lacks a set, the program stores it on its own node. The worker asks its
 node for it, which fetches the missing blocks from any node that has them. If one of the two cannot do that,
-for example because it runs an earlier release or serves no socket, the program relays the same tar file.
+for example because it has no room or serves no socket, the program relays the same tar file.
 """
 
 from __future__ import annotations
@@ -186,14 +186,12 @@ def _fetch_stored(cache: Cache, label: Label, digest: str, cid: str, report: Cal
     except api.NodeError as e:
         if e.code == "disk_full":
             raise OSError(errno.ENOSPC, "the disk is too full") from None
-        if e.code not in (api.NO_ROUTE, "sandboxed"):  # with which earlier releases refuse the request
-            raise
-    return _unpack(cache, label, digest, counted(filesets.read(cid), report))
+        raise
 
 
 def _unpack(cache: Cache, label: Label, digest: str, pieces: Iterable[bytes]) -> str:
     if label.name in INTERPRETERS:
-        raise ValueError("only an updated node can unpack an interpreter, and only if the mesh has room to store it")
+        raise ValueError("only a node can unpack an interpreter, and only if the mesh has room to store it")
     return cache.unpack(digest, filesets.decode(pieces))
 
 

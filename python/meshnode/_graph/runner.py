@@ -27,10 +27,8 @@ from typing import Any
 from .._pickling import unpickling
 from .._sync import shares
 from .._system.machine import node_name
-from .._wire import frames
 from .._wire.link import Link
 from .._worker import loop
-from ..errors import MeshError
 from . import peers
 from .store import Store
 from .tasks import Order, Report
@@ -63,11 +61,6 @@ class Runner:
     def __init__(self, shifts: bool = True, ordered: bool = False) -> None:
         link, host = shares.parent, loop.current
         assert link is not None and host is not None
-        if "MESHNODE_WORKER_MEMORY" not in os.environ:  # the release that sets it is the first with pipes for workers
-            name, reason = node_name(), "it is too old to run the tasks of a graph: update it"
-            if link.ask("leave_out", name, reason):
-                os._exit(frames.UNAVAILABLE)
-            raise MeshError(f"cannot use {name}, because {reason}")
         self.link, self.host, self.ordered = link, host, ordered
         self.store = Store(int(os.environ["MESHNODE_WORKER_MEMORY"]), host.directory)
         self.local = _Local()

@@ -1,23 +1,16 @@
-"""Keeps file sets in the mesh for a job.
-
-Nodes of earlier releases can neither store a set nor return one. While the mesh has such a node, the
-set's tar file is stored as a plain file instead.
-"""
+"""Keeps file sets in the mesh for a job."""
 
 from __future__ import annotations
 
 import contextlib
-import functools
 import hashlib
 import os
-import tempfile
 import threading
 from collections.abc import Iterator, Mapping, Sequence
-from typing import Callable
 
 from .._caller.builds import Build
 from .._client import api
-from .._files import filesets, local_files, transfer
+from .._files import filesets, transfer
 from .._files.contents import Archive, FileSet, MismatchError
 from .._packages import interpreters
 from .._system.machine import cache_directory
@@ -56,62 +49,35 @@ class Archiver:
 
     def _find(self, files: FileSet) -> Archive | None:
         """Is like store if the mesh still has the set, and otherwise returns None."""
-        links = self.stores_sets()
-        cid = _recall(_memo([files], links))
-        return Archive(files.contents.digest, cid, files.size, not links) if cid else None
+        cid = _recall(_memo([files]))
+        return Archive(files.contents.digest, cid, files.size, False) if cid else None
 
     def store(self, files: FileSet) -> Archive:
-        """Stores a set in whichever form the mesh accepts."""
-        with contextlib.suppress(api.NodeError):
-            return Archive(files.contents.digest, self.store_together([files]), files.size, False)
-        return Archive(files.contents.digest, self._keep([files], self._add_plain, False), files.size, True)
+        """Stores one set."""
+        return Archive(files.contents.digest, self.store_together([files]), files.size, False)
 
     def store_together(self, sets: Sequence[FileSet]) -> str:
-        """Stores several sets as one, and returns its CID. It raises NodeError if the mesh cannot use it."""
-        if self._refusal is not None:
-            raise self._refusal
-        return self._keep(sets, self._add_set, True)
-
-    def stores_sets(self) -> bool:
-        """Reports whether all nodes can store a set."""
-        return self._refusal is None
-
-    @functools.cached_property
-    def _refusal(self) -> api.NodeError | None:
-        """Asks with an empty set, because a remembered one may predate a node of an earlier release."""
-        try:
-            with filesets.stored(filesets.encode([])):
-                return None
-        except api.NodeError as e:
-            return e
-
-    def _keep(self, sets: Sequence[FileSet], add: Callable[[Iterator[bytes]], str], links: bool) -> str:
-        memo = _memo(sets, links)
+        """Stores several sets as one, and returns its CID. It raises NodeError if the node refuses that."""
+        memo = _memo(sets)
         if cid := _recall(memo):
             return cid
-        pieces = filesets.encode(sets, links)
+        pieces = filesets.encode(sets)
         if size := sum(files.size for files in sets):
             title = max(sets, key=lambda files: files.size).title
             pieces = transfer.counted(pieces, lambda done: self._progress.show(title, "the mesh", done, size))
         try:
-            cid = add(pieces)
+            cid = self._add(pieces)
         except MismatchError as e:
             raise MeshError(f"{e}: submit the job again") from None
         with contextlib.suppress(OSError):  # a memo only saves time
             replace_file(memo, cid.encode())
         return cid
 
-    def _add_set(self, pieces: Iterator[bytes]) -> str:
+    def _add(self, pieces: Iterator[bytes]) -> str:
         with contextlib.ExitStack() as held:
             with self._turn():
                 cid = held.enter_context(filesets.stored(pieces))
             return _pin(cid)
-
-    def _add_plain(self, pieces: Iterator[bytes]) -> str:
-        with self._turn(), tempfile.NamedTemporaryFile(prefix="meshnode-") as file:
-            file.writelines(pieces)
-            file.flush()
-            return local_files.add(file.name, _PIN_NS)
 
     @contextlib.contextmanager
     def _turn(self) -> Iterator[None]:
@@ -137,9 +103,9 @@ def _summary(titles: Sequence[str]) -> str:
     return f"{first} and {len(others)} more" if others else first
 
 
-def _memo(sets: Sequence[FileSet], links: bool) -> str:
+def _memo(sets: Sequence[FileSet]) -> str:
     """Returns the path of the file that remembers the CID of some sets."""
-    key = ascii([_FORMAT, links, *((files.prefix, files.contents.digest) for files in sets)])
+    key = ascii([_FORMAT, *((files.prefix, files.contents.digest) for files in sets)])
     return os.path.join(cache_directory(), "sets", hashlib.sha256(key.encode()).hexdigest())
 
 

@@ -99,7 +99,7 @@ def _store_files(source: project_files.Source, archiver: Archiver, checkpoint: b
     placed = [files._replace(prefix=project_files.base(home, path) + "/") for path, files in sets.items()]
     try:
         return Files(directories, archiver.store_together([FileSet.directory(home), *placed]))
-    except api.NodeError as e:
+    except api.NodeError as e:  # the limit on a set's files applies to each path, but not to their sum
         if checkpoint:  # a node tells inputs from outputs only if it has placed them
             raise MeshError(f"cannot submit a job with checkpoints: {api.with_names(str(e))}") from None
     return Files(directories, "", {path: archiver.store(files) for path, files in sets.items()})
@@ -111,7 +111,7 @@ def unavailable(reason: str) -> None:
 
 
 def yield_slots() -> None:
-    """Lets other work use this task's slots from now on. A node of an earlier release only logs the line."""
+    """Lets other work use this task's slots from now on."""
     os.write(2, b"\nreporter:yield\n")
 
 

@@ -44,9 +44,9 @@ def later(known: list[Attempt]) -> list[Attempt]:
     chain = list(known)
     while True:
         wanted = title(known[-1].header["name"], chain[-1].number + 1)
-        # The newest comes first. A node of an earlier release ignores the name.
+        # The newest comes first.
         jobs = api.call("/v1/jobs?" + urllib.parse.urlencode({"name": wanted}))
-        following = _following(chain, [job["job"] for job in jobs if job["name"] == wanted])
+        following = _following(chain, [job["job"] for job in jobs])
         if following is None:
             return chain[len(known) :]
         chain.append(following)

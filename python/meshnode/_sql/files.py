@@ -142,7 +142,7 @@ class Stored:
         unique = {file.url: file for file in files}
         self.contents: dict[str, Readable] = {url: file.content for url, file in unique.items()}  # by URL
         locals_ = [file for file in unique.values() if file.local]
-        if stack is not None and sum(file.size for file in locals_) >= _MIN_IN_PLACE and runner.reads_in_place():
+        if stack is not None and sum(file.size for file in locals_) >= _MIN_IN_PLACE:
             self._refer(locals_, stack)
         elif locals_:
             self._copy(locals_)

@@ -32,7 +32,7 @@ class Item(NamedTuple):
 
 
 class Places:
-    """The workers that hold the ranges of some files. It knows none for local files, or with an earlier release."""
+    """The workers that hold the ranges of some files. It knows none for local files."""
 
     def __init__(self, files: Iterable[File]) -> None:
         self._starts: dict[File, list[int]] = {}

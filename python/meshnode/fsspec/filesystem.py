@@ -225,8 +225,6 @@ def _file(path: str) -> tree.Entry:
     entry = tree.stat(path, follow=True)
     if entry["kind"] == "folder":
         raise tree.error(errno.EISDIR, path)
-    if entry["kind"] != "file":
-        raise tree.error(errno.EINVAL, path, "the local node is too old to follow links: update and restart it")
     return entry
 
 

@@ -89,17 +89,6 @@ class Runner:
         if self.shipment.is_plain:
             threading.Thread(target=send, name="meshnode-shipment", daemon=True).start()
 
-    def reads_in_place(self) -> bool:
-        """Reports whether the node knows the field data of a job. The request is not valid, so it has no effect."""
-        with api.at(self.node_directory):
-            try:
-                api.finish("/v1/plan", {"data": ["a relative path"]})
-            except api.NodeError as e:
-                return e.code == "bad_input"
-            except MeshError:  # this client knows that the node would ignore the field
-                pass
-        return False
-
     def close(self) -> None:
         self.cancel_all()
         self._remove()
