@@ -16,9 +16,8 @@ import (
 
 // jsonTraits says what the values of a type may contain, so that a search can skip the others.
 type jsonTraits struct {
-	marshals   bool // a method of the type writes its JSON
-	text       bool // a string, or a type that marshals itself
-	unportable bool // a type that checkPortable refuses
+	marshals bool // a method of the type writes its JSON
+	text     bool // a string, or a type that marshals itself
 }
 
 var knownTraits sync.Map // reflect.Type -> jsonTraits
@@ -48,22 +47,16 @@ func (traits *jsonTraits) add(t reflect.Type, seen map[reflect.Type]bool) {
 	case reflect.String:
 		traits.text = true
 	case reflect.Interface:
-		traits.text, traits.unportable = true, true
+		traits.text = true
 	case reflect.Pointer, reflect.Slice, reflect.Array:
 		traits.add(t.Elem(), seen)
 	case reflect.Map:
-		if !isPortableKey(t.Key()) {
-			traits.unportable = true
-		}
 		traits.add(t.Key(), seen)
 		traits.add(t.Elem(), seen)
 	case reflect.Struct:
 		for f := range t.Fields() {
 			if !isInJSON(f) {
 				continue
-			}
-			if !hasPortableTag(f) {
-				traits.unportable = true
 			}
 			traits.add(f.Type, seen)
 		}

@@ -137,21 +137,11 @@ func marshaled[T any](v T) string {
 	return string(data)
 }
 
-// TestEveryReleaseOfGoSendsTheSameBytes also shows that every release can read them. Those that start with \xff are CBOR.
-func TestEveryReleaseOfGoSendsTheSameBytes(t *testing.T) {
+// TestBytesStayTheSame pins the encoding of stored values. One that starts with \xff is CBOR.
+func TestBytesStayTheSame(t *testing.T) {
 	type sparse struct {
 		M map[float64]int `json:",omitempty"`
 		P *map[any]int
-	}
-	type embedding struct {
-		M map[string]int `json:",embed"`
-	}
-	type formatted struct {
-		B []byte `json:",format:hex"`
-	}
-	type quoted struct {
-		//lint:ignore SA5008 the releases of Go read this malformed tag differently
-		N int `json:"n'"`
 	}
 	type usual struct {
 		N     int       `json:"größe-1,string"`
@@ -166,17 +156,55 @@ func TestEveryReleaseOfGoSendsTheSameBytes(t *testing.T) {
 		{marshaled(usual{N: 1}), `{"größe-1":"1","Inner":{"Name":""}}`},
 		{marshaled(sparse{}), `{"P":null}`},
 		{marshaled(latin1), "\xff\x68" + latin1},
-		{marshaled(map[float32]int{1.5: 1}), "\xff\xa1\xfa\x3f\xc0\x00\x00\x01"},
-		{marshaled(map[float64]int(nil)), "\xff\xf6"},
-		{marshaled([]map[any]bool{{"a": true}}), "\xff\x81\xa1\x61a\xf5"},
-		{marshaled(embedding{map[string]int{"a": 1}}), "\xff\xa1\x61M\xa1\x61a\x01"},
-		{marshaled(formatted{[]byte{1}}), "\xff\xa1\x61B\x41\x01"},
-		{marshaled(quoted{1}), "\xff\xa1\x62n'\x01"},
 	} {
 		if c.got != c.want {
 			t.Errorf("got %+q, want %+q", c.got, c.want)
 		}
 	}
+}
+
+type (
+	embedding struct {
+		M map[string]int `json:",embed"`
+	}
+	formatted struct {
+		B []byte `json:",format:hex"`
+	}
+	quoted struct {
+		//lint:ignore SA5008 the tag is malformed on purpose
+		N int `json:"n'"`
+	}
+)
+
+func TestUnusualKeysAndTagsArrive(t *testing.T) {
+	arrives(t, map[float32]int{1.5: 1, 0.1: 2})
+	arrives(t, map[float64]int(nil))
+	arrives(t, map[bool]int{true: 1})
+	arrives(t, map[inner]int{{"a"}: 1})
+	arrives(t, map[inner]int{})
+	arrives(t, map[inner]int(nil))
+	arrives(t, map[[1]int]int{})
+	arrives(t, []map[any]bool{{"a": true, 1.5: false}})
+	arrives(t, embedding{map[string]int{"a": 1}})
+	arrives(t, formatted{[]byte{1}})
+	arrives(t, quoted{1})
+}
+
+func read[T any](t *testing.T, stored string, want T) {
+	t.Helper()
+	if got, err := Unmarshal[T](Exact, []byte(stored)); err != nil || !reflect.DeepEqual(got, want) {
+		t.Errorf("%+q is read as %#v, %v", stored, got, err)
+	}
+}
+
+// TestStoredValuesAreRead has the values that release 0.6.0 stored as CBOR although JSON can hold most of them.
+func TestStoredValuesAreRead(t *testing.T) {
+	read(t, "\xff\xa1\xfa\x3f\xc0\x00\x00\x01", map[float32]int{1.5: 1})
+	read(t, "\xff\xf6", map[float64]int(nil))
+	read(t, "\xff\x81\xa1\x61a\xf5", []map[any]bool{{"a": true}})
+	read(t, "\xff\xa1\x61M\xa1\x61a\x01", embedding{map[string]int{"a": 1}})
+	read(t, "\xff\xa1\x61B\x41\x01", formatted{[]byte{1}})
+	read(t, "\xff\xa1\x62n'\x01", quoted{1})
 }
 
 func BenchmarkMarshal(b *testing.B) {

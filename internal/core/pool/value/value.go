@@ -14,8 +14,6 @@
 //   - Nil and empty slices and maps are alike, and so are all NaNs.
 //   - A field with the tag json:"-" is left out on purpose.
 //
-// A mesh may mix builds of several releases of Go, so JSON is used only for values that all of them read alike.
-//
 // All functions are safe for concurrent use. A value must not change while it is encoded, even under a lock of its own.
 package value
 
@@ -146,9 +144,6 @@ func Encode[T any](f Format, v T) (data []byte, err error) {
 		if err := compare(f, &v, &copied); err != nil {
 			return nil, err
 		}
-	}
-	if f.First == JSON {
-		return data, checkPortable(reflect.ValueOf(&v))
 	}
 	return data, nil
 }

@@ -152,7 +152,7 @@ func TestShow(t *testing.T) {
 	}
 	odd := hook{[]byte(`{"a": 1}`), "caf\xe9", map[inner][]float64{{"k"}: {math.NaN(), 2}}, map[string]any{"m": map[string]any{"n": nil}}}
 	for want, v := range map[string]hook{
-		`{"Body":"MQ==","Name":"n","Rates":null,"Meta":null}`:                                                {Body: []byte("1"), Name: "n"},
+		`{"Body":"MQ==","Name":"\ufffd","Rates":null,"Meta":null}`:                                           {Body: []byte("1"), Name: "\xff"},
 		`{"Body":{"a":1},"Name":"caf\ufffd","Rates":{"{\"Name\":\"k\"}":["NaN",2]},"Meta":{"m":{"n":null}}}`: odd,
 	} {
 		data, err := Marshal(Exact, v)
