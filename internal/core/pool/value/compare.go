@@ -94,7 +94,11 @@ func (c *comparer) trusts(v reflect.Value) bool {
 	if !c.format.Loose || !encodesItself(v.Type(), c.format.First) {
 		return false
 	}
-	return c.format.First != JSON || !losesBytes(v)
+	if c.format.First != JSON {
+		return true
+	}
+	_, err := marshalUnchanged(v.Addr().Interface())
+	return err == nil
 }
 
 var timeType = reflect.TypeFor[time.Time]()

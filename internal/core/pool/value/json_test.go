@@ -3,7 +3,9 @@ package value
 import (
 	"encoding/hex"
 	"encoding/json"
+	"encoding/json/jsontext"
 	"fmt"
+	"math"
 	"reflect"
 	"strings"
 	"testing"
@@ -32,6 +34,14 @@ type viaPointer struct{ name *string }
 
 func (v viaPointer) MarshalJSON() ([]byte, error)     { return json.Marshal(v.name) }
 func (v *viaPointer) UnmarshalJSON(data []byte) error { return json.Unmarshal(data, &v.name) }
+
+// viaStream does so in a method for encoding/json/v2.
+type viaStream struct{ name string }
+
+func (v viaStream) MarshalJSONTo(e *jsontext.Encoder) error {
+	data, _ := json.Marshal(v.name)
+	return e.WriteValue(data)
+}
 
 // digest writes its bytes safely, and cannot be decoded.
 type digest string
@@ -120,12 +130,52 @@ func TestEncodeText(t *testing.T) {
 		}
 		for _, v := range []any{
 			latin1, unreadable{Text: latin1}, map[digest]int{latin1: 1}, viaText{[]byte(latin1)}, &viaJSON{latin1},
-			viaPointer{new(latin1)},
+			viaPointer{new(latin1)}, []viaStream{{latin1}},
 		} {
 			if got, err := EncodeText(loose, v); err == nil {
 				t.Errorf("%#v is written as %s", v, got)
 			}
 		}
+	}
+}
+
+// viaPointerOnly has a method that json.Marshal calls only for an addressable value.
+type viaPointerOnly struct{ N int }
+
+func (*viaPointerOnly) MarshalJSON() ([]byte, error) { return []byte(`"method"`), nil }
+
+func TestEncodeTextWritesWhatJSONDoes(t *testing.T) {
+	type numbered struct {
+		N json.Number `json:",string"`
+	}
+	for _, v := range []any{
+		viaPointerOnly{1}, &viaPointerOnly{1}, (*viaJSON)(nil), viaStream{"<é>"}, numbered{"7"}, time.Unix(1, 0).UTC(),
+		json.RawMessage(`{"a": 1, "a": "\u00e9"}`), map[string]any{"b": []int(nil), "a": time.Second},
+	} {
+		want, _ := json.Marshal(v)
+		if got, err := EncodeText(true, v); err != nil || string(got) != string(want) {
+			t.Errorf("got %s and %v, want %s", got, err, want)
+		}
+	}
+}
+
+func TestNeitherNotationIsEnough(t *testing.T) {
+	if _, err := Encode(Format{First: JSON}, math.NaN()); err == nil {
+		t.Error("JSON holds NaN")
+	}
+	arrives(t, math.Inf(1))
+
+	hidden := viaPointer{new("a")}
+	if _, err := Encode(Format{First: CBOR}, hidden); err == nil {
+		t.Error("CBOR uses the methods for JSON")
+	}
+	arrives(t, hidden)
+}
+
+func TestInvalidTextIsNamed(t *testing.T) {
+	_, err := Encode(Exact, map[string]inner{"secret": {latin1}})
+	if err == nil || !strings.Contains(err.Error(), "invalid UTF-8") || strings.Contains(err.Error(), "secret") {
+		t.Errorf("got %v", err)
 	}
 }
 

@@ -13,8 +13,8 @@ import (
 	"github.com/fxamacker/cbor/v2"
 )
 
-// A plain type is one whose values both notations keep or refuse, so that they need not be decoded and compared. The
-// exception is a string in JSON; see losesBytes. When in doubt, a type is not plain.
+// A plain type is one whose values both notations keep or refuse, so that they need not be decoded and compared. When in
+// doubt, a type is not plain.
 
 var plainTypes sync.Map // reflect.Type -> bool
 

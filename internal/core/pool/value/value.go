@@ -4,7 +4,8 @@
 // with exported fields and their json tags. A [Format] says which to try first, because released nodes expect JSON
 // from a map and CBOR from a pool. If neither keeps the value, encoding fails with an error that names its type.
 //
-// A third, exact encoding would not help: released workers could not read it, and a stored call must
+// Neither form is enough alone. JSON cannot hold NaN or invalid UTF-8, and a worker of release 0.6.0 does not call
+// UnmarshalJSON for CBOR. A third, exact encoding would not help: that worker could not read it, and a stored call must
 // outlive its program's types.
 //
 // Equal means deeply equal, including unexported fields, with these exceptions:
@@ -20,6 +21,7 @@ package value
 import (
 	"bytes"
 	"encoding/json"
+	jsonv2 "encoding/json/v2"
 	"errors"
 	"fmt"
 	"math"
@@ -128,30 +130,29 @@ func Encode[T any](f Format, v T) (data []byte, err error) {
 		}
 	}()
 
-	plain := isPlain(t)
-	if !plain && f.First != JSON && isTooDeep(reflect.ValueOf(&v), 0) { // that encoder would follow a cycle for ever
+	switch plain := isPlain(t); {
+	case plain && f.First == JSON:
+		return jsonv2.Marshal(&v, validText)
+	case plain:
+		return encodeMode.Marshal(&v)
+	case f.First != JSON && isTooDeep(reflect.ValueOf(&v), 0): // that encoder would follow a cycle for ever
 		return nil, errors.New("it contains itself, or is nested too deeply")
 	}
+
 	if data, err = f.First.encode(&v); err != nil {
 		return nil, err
 	}
-
-	if !plain || f.First == JSON && losesBytes(reflect.ValueOf(&v)) {
-		var copied T
-		if err := f.decode(data, &copied); err != nil {
-			return nil, err
-		}
-		if err := compare(f, &v, &copied); err != nil {
-			return nil, err
-		}
+	var copied T
+	if err := f.decode(data, &copied); err != nil {
+		return nil, err
 	}
-	return data, nil
+	return data, compare(f, &v, &copied)
 }
 
 // EncodeText encodes v as JSON for any reader, so the result need not decode to the type T. It fails like Encode if JSON
 // cannot hold v, or would replace bytes of it.
 func EncodeText[T any](loose bool, v T) ([]byte, error) {
-	if data, err := json.Marshal(v); err == nil && !losesBytes(reflect.ValueOf(v)) {
+	if data, err := marshalUnchanged(v); err == nil {
 		return data, nil
 	}
 	return Encode(Format{First: JSON, Loose: loose}, v)
