@@ -9,6 +9,7 @@ import (
 	"regexp"
 	"strings"
 
+	"github.com/meshnode/meshnode/internal/base/bom"
 	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/base/stream"
 )
@@ -60,11 +61,8 @@ func gunzipHead(head []byte) []byte {
 
 // isPage reports whether the start of a response is HTML.
 func isPage(head []byte) bool {
-	text := strings.TrimLeft(string(head), "\ufeff")
-	if isUTF16 := strings.HasPrefix(text, "\xff\xfe") || strings.HasPrefix(text, "\xfe\xff"); isUTF16 {
-		text = strings.ReplaceAll(text[2:], "\x00", "")
-	}
-	text = strings.TrimSpace(text)
+	// A page that is built from several files has the byte order mark of each.
+	text := strings.TrimSpace(strings.TrimLeft(bom.Decode(head), "\ufeff"))
 
 	// JSON and archives may contain pages.
 	isData := strings.HasPrefix(text, "{") || strings.HasPrefix(text, "[") || strings.Contains(text, "\x00")

@@ -17,6 +17,7 @@ import (
 
 func TestIsPage(t *testing.T) {
 	for head, want := range map[string]bool{
+		"\ufeff\ufeff<p>":                          true,
 		"\ufeff<!DOCTYPE html>":                    true,
 		"<?xml version=\"1.0\"?>\n<!DOCTYPE html>": true,
 		"\n<meta charset=utf-8>":                   true,

@@ -8,6 +8,8 @@ import (
 	"io"
 	"regexp"
 	"strings"
+
+	"github.com/meshnode/meshnode/internal/base/bom"
 )
 
 // Limits on input sources. Reading stops as soon as one is exceeded.
@@ -68,7 +70,7 @@ type scanner struct {
 
 func newScanner(r io.Reader, f Format) *scanner {
 	if f.Text {
-		r = withLineFeeds(decodeText(r))
+		r = withLineFeeds(bom.NewReader(r))
 	}
 	in := bufio.NewScanner(r)
 	in.Buffer(nil, MaxValue+1)

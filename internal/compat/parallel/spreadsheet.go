@@ -9,19 +9,11 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"golang.org/x/text/encoding/unicode"
-	"golang.org/x/text/transform"
-
 	"github.com/meshnode/meshnode/internal/base/stream"
 )
 
 // Lists of arguments often come from Windows, from a spreadsheet or from R. GNU parallel would pass their marks,
 // line endings and quotes on to the commands.
-
-// decodeText drops a byte order mark, and converts the UTF-16 that one announces. Other bytes stay as they are.
-func decodeText(r io.Reader) io.Reader {
-	return transform.NewReader(r, unicode.BOMOverride(transform.Nop))
-}
 
 // withLineFeeds converts a text whose lines all end with a carriage return alone, as Excel for the Mac writes them.
 func withLineFeeds(r io.Reader) io.Reader {

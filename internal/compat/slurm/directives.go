@@ -5,10 +5,7 @@ import (
 	"strings"
 )
 
-const (
-	marker        = "#SBATCH"
-	byteOrderMark = "\ufeff"
-)
+const marker = "#SBATCH"
 
 // source says where an option was given.
 type source int
@@ -55,7 +52,7 @@ var quoted = regexp.MustCompile(`"([^"]*)"|'([^']*)'`)
 // the lines of any later ones.
 func parse(script string) (directives []directive, late []string) {
 	inHead := true
-	for line := range strings.Lines(strings.TrimPrefix(script, byteOrderMark)) {
+	for line := range strings.Lines(script) {
 		options, isDirective := strings.CutPrefix(line, marker)
 		switch trimmed := strings.TrimSpace(line); {
 		case isDirective && inHead:

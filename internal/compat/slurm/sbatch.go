@@ -16,6 +16,7 @@ import (
 	"strings"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/base/bom"
 	"github.com/meshnode/meshnode/internal/base/disk"
 	"github.com/meshnode/meshnode/internal/base/location"
 	"github.com/meshnode/meshnode/internal/frontend/jobenv"
@@ -143,7 +144,7 @@ func readText(o *script.Options) (string, error) {
 	if err != nil || slices.Contains(head, 0) {
 		return "", err
 	}
-	return string(head), nil
+	return bom.Decode(head), nil
 }
 
 // read applies options in order, so that a later one overrides an earlier one.

@@ -1,15 +1,14 @@
 package gitignore
 
 import (
-	"bytes"
 	"fmt"
 	"path"
 	"strings"
 	"unicode/utf8"
 
 	"github.com/bmatcuk/doublestar/v4"
-	"golang.org/x/text/encoding/unicode"
-	"golang.org/x/text/transform"
+
+	"github.com/meshnode/meshnode/internal/base/bom"
 )
 
 // pattern is a line of an ignore file; see gitignore(5).
@@ -24,23 +23,18 @@ type pattern struct {
 // decode converts a file to UTF-8 with newlines. It refuses a pattern in an unknown encoding, which would silently
 // match nothing.
 func decode(content []byte) ([]byte, error) {
-	text, _, err := transform.Bytes(unicode.BOMOverride(transform.Nop), content)
-	if err != nil {
-		return nil, err
-	}
-	text = bytes.ReplaceAll(text, []byte("\r\n"), []byte("\n"))
-	text = bytes.ReplaceAll(text, []byte("\r"), []byte("\n"))
-
-	for i, line := range strings.Split(string(text), "\n") {
+	text := strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(bom.Decode(content))
+	for i, line := range strings.Split(text, "\n") {
 		isComment := strings.HasPrefix(line, "#")
 		if strings.Contains(line, "\x00") || !isComment && !utf8.ValidString(line) {
 			return nil, fmt.Errorf("line %d has an unknown encoding; save the file as UTF-8", i+1)
 		}
 	}
-	return text, nil
+	return []byte(text), nil
 }
 
-// parse returns the patterns of an ignore file in the directory dir.
+// parse returns the patterns of an ignore file in the directory dir. Like git, it skips only the byte order mark
+// of UTF-8.
 func parse(text, dir string) (patterns []pattern) {
 	for line := range strings.Lines(strings.TrimPrefix(text, "\ufeff")) {
 		line = trimSpaces(strings.TrimRight(line, "\r\n"))

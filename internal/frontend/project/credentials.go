@@ -8,9 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"golang.org/x/text/encoding/unicode"
-	"golang.org/x/text/transform"
-
+	"github.com/meshnode/meshnode/internal/base/bom"
 	"github.com/meshnode/meshnode/internal/base/disk"
 	"github.com/meshnode/meshnode/internal/core/net/mesh/datadir"
 	"github.com/meshnode/meshnode/internal/core/task/secret"
@@ -98,11 +96,8 @@ func isSmallFile(info fs.FileInfo) bool {
 
 // smallText returns the start of a file, decoded as its byte order mark says. Carriage returns become newlines.
 func smallText(local string) string {
-	text, _ := disk.ReadHead(local, maxCredentialFile) // sending the file reports the error
-	if decoded, _, err := transform.Bytes(unicode.BOMOverride(transform.Nop), text); err == nil {
-		text = decoded
-	}
-	return strings.TrimSpace(strings.ReplaceAll(string(text), "\r", "\n"))
+	head, _ := disk.ReadHead(local, maxCredentialFile) // sending the file reports the error
+	return strings.TrimSpace(strings.ReplaceAll(bom.Decode(head), "\r", "\n"))
 }
 
 func isKeyOrToken(text string) bool {

@@ -7,6 +7,8 @@ import (
 	"path"
 	"regexp"
 	"strings"
+
+	"github.com/meshnode/meshnode/internal/base/bom"
 )
 
 // Tools store credentials anywhere in a repository's directory and in its configuration. A project therefore sends
@@ -121,7 +123,7 @@ func Sanitize(local string, info fs.FileInfo) (text *string, settings []string, 
 		return new(withoutLogins(string(content))), nil, nil
 	}
 
-	sanitized, settings := sanitizeConfig(string(content))
+	sanitized, settings := sanitizeConfig(bom.Decode(content))
 	return &sanitized, settings, nil
 }
 
@@ -134,7 +136,7 @@ func withoutLogins(text string) string {
 func sanitizeConfig(text string) (sanitized string, changed []string) {
 	var out strings.Builder
 	var section, unwrittenHeader string
-	for line := range strings.Lines(continuation.Replace(strings.TrimPrefix(text, "\ufeff"))) {
+	for line := range strings.Lines(continuation.Replace(text)) {
 		line = strings.TrimSpace(line)
 		if header := sectionStart.FindStringSubmatch(line); header != nil {
 			section = header[1]

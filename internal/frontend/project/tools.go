@@ -4,6 +4,7 @@ import (
 	"path"
 	"strings"
 
+	"github.com/meshnode/meshnode/internal/base/bom"
 	"github.com/meshnode/meshnode/internal/base/disk"
 )
 
@@ -52,5 +53,5 @@ func (t BuildTool) Downloads(dir string) bool {
 // Lists reports whether the list of dependencies of the project in dir contains a string.
 func (t BuildTool) Lists(dir, text string) bool {
 	list, _ := disk.ReadHead(path.Join(dir, t.List), maxList) // most projects have none
-	return strings.Contains(string(list), text)
+	return strings.Contains(bom.Decode(list), text)
 }

@@ -8,15 +8,13 @@ import (
 	"path"
 	"strings"
 
+	"github.com/meshnode/meshnode/internal/base/bom"
 	"github.com/meshnode/meshnode/internal/base/disk"
 	"github.com/meshnode/meshnode/internal/frontend/shelltext"
 )
 
-const (
-	// maxFirstLine is how much of a script is read to decide how it runs.
-	maxFirstLine  = 4 << 10
-	byteOrderMark = "\ufeff"
-)
+// maxFirstLine is how much of a script is read to decide how it runs.
+const maxFirstLine = 4 << 10
 
 // interpreters are for scripts without a #! line, by extension. The shell runs any other itself.
 var interpreters = map[string]string{".py": "python3", ".R": "Rscript", ".jl": "julia", ".bash": "bash"}
@@ -42,8 +40,9 @@ func interpreterOf(script string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	line, _, _ := strings.Cut(string(head), "\n")
-	line, marked := strings.CutPrefix(line, byteOrderMark)
+	text := bom.Decode(head)
+	marked := text != string(head)
+	line, _, _ := strings.Cut(text, "\n")
 	interpreter := interpreters[path.Ext(script)]
 	if strings.HasPrefix(line, "#!") {
 		interpreter = ""

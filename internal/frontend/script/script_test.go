@@ -169,8 +169,9 @@ func TestWindowsText(t *testing.T) {
 		{"a.sh", "echo > out\r\n", "CRLF"},
 		{"a.bash", "echo\r\n", "CRLF"},
 		{"a.py", "#!/usr/bin/env python3\r\n", "CRLF"},
-		{"a.sh", byteOrderMark + "#!/bin/bash\n", "byte order mark"},
-		{"a.py", byteOrderMark + "print()\r\n", ""},
+		{"a.sh", "\ufeff#!/bin/bash\n", "byte order mark"},
+		{"a.sh", "\xff\xfel\x00s\x00\n\x00", "byte order mark"},
+		{"a.py", "\ufeffprint()\r\n", ""},
 		{"a.sh", "cat <<END\nheader\r\nEND\n", ""},
 		{"binary", "\x7fELF\x00\r\n", ""},
 	} {

@@ -27,7 +27,8 @@ func (f textFormat) splittable() bool { return f == utf8Text }
 
 const utf8Mark = "\xef\xbb\xbf"
 
-// byteOrderMarks lists UTF-32 first, because its mark begins with that of UTF-16.
+// byteOrderMarks lists UTF-32 first, because its mark begins with that of UTF-16. unicode.BOMOverride takes the one for
+// the other, and does not tell the planner whether it may cut a file at any offset.
 var byteOrderMarks = []struct {
 	bytes string
 	form  textFormat
