@@ -2,7 +2,6 @@ package envplan
 
 import (
 	"context"
-	"html"
 	"os/exec"
 	"path/filepath"
 	"regexp"
@@ -10,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/meshnode/meshnode/internal/base/bom"
 	"github.com/meshnode/meshnode/internal/base/disk"
 	"github.com/meshnode/meshnode/internal/core/task/secret"
 	"github.com/meshnode/meshnode/internal/frontend/project"
@@ -54,7 +54,7 @@ func (p *planner) cargoDependencies(context.Context) (d dependencies) {
 	// Cargo keeps a mirror's crates under the mirror's name.
 	for _, name := range []string{"config.toml", "config"} {
 		settings := filepath.Join(home, name)
-		if text := readSettings(settings); strings.Contains(text, "replace-with") && !hasLogin(text) {
+		if replacesSource(settings) && !hasLogin(readSettings(settings)) {
 			d.paths = append(d.paths, settings)
 		}
 	}
@@ -87,49 +87,12 @@ func (p *planner) askGo(ctx context.Context, name string) string {
 	return strings.TrimSpace(string(out))
 }
 
-var (
-	xmlComment      = regexp.MustCompile(`(?s)<!--.*?-->`)
-	mavenRepository = regexp.MustCompile(`<localRepository>\s*(.*?)\s*</localRepository>`)
-	mavenSources    = regexp.MustCompile(`<(mirror|repository|pluginRepository)>`)
-	loginSetting    = regexp.MustCompile(`(?i)password|passphrase|token|secret|api_?key|privateKey|httpHeaders`)
-)
-
-// anyOrigin makes Maven accept a cached artifact whichever repository it came from.
-const anyOrigin = "-Daether.enhancedLocalRepository.trackingFilename=_none"
-
-// mavenDependencies follows the user's settings. Maven accepts a cached artifact only if it knows the mirror or the
-// repository that it came from. Settings with a login stay here, so options replace them.
-func (p *planner) mavenDependencies(context.Context) (d dependencies) {
-	settings := p.inHome(".m2/settings.xml")
-	original := readSettings(settings)
-	text := xmlComment.ReplaceAllString(original, "")
-
-	repository := p.inHome(project.Maven.Caches[0])
-	var options []string
-	if m := mavenRepository.FindStringSubmatch(text); m != nil && m[1] != "" {
-		home := strings.NewReplacer("${user.home}", p.getenv("HOME"), "${env.HOME}", p.getenv("HOME"))
-		repository = p.abs(home.Replace(html.UnescapeString(m[1])))
-		options = append(options, "-Dmaven.repo.local="+repository)
-	}
-	if mavenSources.MatchString(text) {
-		options = append(options, anyOrigin)
-	}
-
-	d.paths = []string{repository}
-	switch {
-	case len(options) == 0 || p.sendsPath(settings):
-	case hasLogin(original):
-		d.variables = []string{"MAVEN_OPTS=" + strings.Join(options, " ")}
-	default:
-		d.paths = append(d.paths, settings)
-	}
-	return d
-}
-
 func readSettings(local string) string {
-	text, _ := disk.ReadHead(local, maxSettings) // most users have none
-	return string(text)
+	head, _ := disk.ReadHead(local, maxSettings) // most users have none
+	return bom.Decode(head)
 }
+
+var loginSetting = regexp.MustCompile(`(?i)password|passphrase|token|secret|api_?key|privateKey|httpHeaders`)
 
 // hasLogin reports whether settings may hold a credential. It errs on the safe side, because every member can read a
 // file that is sent.

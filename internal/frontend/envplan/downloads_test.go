@@ -53,7 +53,7 @@ func TestDependenciesFollowTheUsersSettings(t *testing.T) {
 		err := errors.Join(
 			os.WriteFile(filepath.Join(dir, c.list), []byte(`h1: source = "registry" <project>`), 0o666),
 			os.Mkdir(filepath.Join(home, ".m2"), 0o777),
-			os.WriteFile(filepath.Join(home, ".m2", "settings.xml"), []byte(c.settings), 0o666),
+			os.WriteFile(filepath.Join(home, ".m2", "settings.xml"), []byte("<settings>"+c.settings+"</settings>"), 0o666),
 		)
 		if err != nil {
 			t.Fatal(err)

@@ -3,7 +3,6 @@ package envplan
 import (
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -21,8 +20,6 @@ const (
 
 // usualRoots are where installers put conda, below the home directory.
 var usualRoots = []string{".conda", "miniforge3", "miniconda3", "anaconda3", "mambaforge", "micromamba", ".local/share/mamba"}
-
-var declaresProject = regexp.MustCompile(`(?m)^\[(project|tool\.uv\.workspace)\]`)
 
 // IsConda reports whether a directory is a conda environment.
 func IsConda(prefix string) bool { return prefix != "" && exists(prefix, "conda-meta") }
@@ -49,9 +46,14 @@ func isSame(a, b string) bool {
 	return os.SameFile(x, y)
 }
 
+func isRegular(path string) bool {
+	info, err := os.Stat(path)
+	return err == nil && info.Mode().IsRegular()
+}
+
 // readHead returns the start of a regular file, or nil.
 func readHead(path string) []byte {
-	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() {
+	if !isRegular(path) {
 		return nil
 	}
 	text, _ := disk.ReadHead(path, maxHead) // an unreadable file declares nothing
@@ -69,7 +71,7 @@ func projectEnvironment(dir string) string {
 	if prefix := filepath.Join(dir, PixiEnvironment); IsConda(prefix) {
 		return prefix
 	}
-	if file := filepath.Join(dir, ProjectFile); declaresProject.Match(readHead(file)) || exists(dir, "poetry.lock") {
+	if file := filepath.Join(dir, ProjectFile); declaresProject(file) || exists(dir, "poetry.lock") {
 		return file
 	}
 	return ""

@@ -115,12 +115,11 @@ func (i *installer) withUV(ctx context.Context) error {
 // withoutLock installs what uv sync would, which itself would leave a lock in the project.
 func (i *installer) withoutLock(ctx context.Context) error {
 	i.listing = filepath.Join(i.project, envplan.ProjectFile)
-	text, err := os.ReadFile(i.listing)
-	if err != nil {
+	var described pyproject
+	if err := envplan.ReadTOML(i.listing, &described); err != nil {
 		return err
 	}
-	described := pyproject(text)
-	if strings.Contains(string(text), "[tool.poetry.group.") {
+	if len(described.Tool.Poetry.Group) > 0 {
 		fmt.Fprintln(i.stderr, "meshnode: warning: Poetry's groups are installed only from a lock; run poetry lock first")
 	}
 	i.selection = described.spellOut(i.selection)

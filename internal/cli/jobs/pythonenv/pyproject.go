@@ -1,66 +1,54 @@
 package pythonenv
 
 import (
-	"regexp"
+	"maps"
 	"slices"
-	"strings"
 )
 
-// pyproject is the text of a pyproject.toml. It answers the two questions that uv sync would, and uv pip does not:
-// whether to install the project itself, and which groups. A wrong answer leaves an import to fail.
-type pyproject string
-
-var (
-	tableHeader   = regexp.MustCompile(`(?m)^[ \t]*\[+[ \t]*([\w.-]+)[ \t]*\]+[ \t]*(#.*)?\r?$`)
-	arrayKey      = regexp.MustCompile(`(?m)^[ \t]*["']?([\w.-]+)["']?[ \t]*=[ \t]*\[`)
-	packageKey    = regexp.MustCompile(`(?m)^[ \t]*package[ \t]*=[ \t]*(true|false)`)
-	defaultGroups = regexp.MustCompile(`(?m)^[ \t]*default-groups[ \t]*=[ \t]*(\[[^]]*\]|["']all["'])`)
-	quoted        = regexp.MustCompile(`["']([\w.-]+)["']`)
-)
-
-// table returns the body of a table, and whether the file has it.
-func (d pyproject) table(name string) (string, bool) {
-	text := string(d)
-	headers := tableHeader.FindAllStringSubmatchIndex(text, -1)
-	for i, at := range headers {
-		if text[at[2]:at[3]] != name {
-			continue
+// pyproject is a part of a pyproject.toml. It answers the two questions that uv sync would, and uv pip does not:
+// whether to install the project itself, and which groups.
+type pyproject struct {
+	BuildSystem *struct{}      `toml:"build-system"`
+	Groups      map[string]any `toml:"dependency-groups"`
+	Tool        struct {
+		UV struct {
+			Package         *bool
+			DefaultGroups   any `toml:"default-groups"` // a list, or "all"
+			DevDependencies any `toml:"dev-dependencies"`
 		}
-		if i+1 < len(headers) {
-			return text[at[1]:headers[i+1][0]], true
-		}
-		return text[at[1]:], true
+		Poetry struct{ Group map[string]any }
 	}
-	return "", false
 }
 
 // isPackage reports whether uv would install the project itself.
 func (d pyproject) isPackage() bool {
-	settings, _ := d.table("tool.uv")
-	if match := packageKey.FindStringSubmatch(settings); match != nil {
-		return match[1] == "true"
+	if d.Tool.UV.Package != nil {
+		return *d.Tool.UV.Package
 	}
-	_, builds := d.table("build-system")
-	return builds
+	return d.BuildSystem != nil
+}
+
+// isDefault reports whether uv sync installs a group without being asked.
+func (d pyproject) isDefault(group string) bool {
+	switch defaults := d.Tool.UV.DefaultGroups.(type) {
+	case nil:
+		return group == "dev"
+	case []any:
+		return slices.Contains(defaults, any(group))
+	default:
+		return defaults == "all"
+	}
 }
 
 // spellOut returns flags of uv sync as those of uv pip, which has neither default groups nor --all-groups.
 func (d pyproject) spellOut(selection []string) (flags []string) {
-	declared, _ := d.table("dependency-groups")
-	settings, _ := d.table("tool.uv")
-	groups := submatches(arrayKey, declared)
-	if slices.Contains(submatches(arrayKey, settings), "dev-dependencies") && !slices.Contains(groups, "dev") {
+	groups := slices.Sorted(maps.Keys(d.Groups))
+	if d.Tool.UV.DevDependencies != nil && !slices.Contains(groups, "dev") {
 		groups = append(groups, "dev")
 	}
 
-	defaults := []string{"dev"}
-	if match := defaultGroups.FindStringSubmatch(settings); match != nil && strings.HasPrefix(match[1], "[") {
-		defaults = submatches(quoted, match[1])
-	} else if match != nil {
-		defaults = groups
-	}
 	for _, group := range groups {
-		if slices.Contains(defaults, group) || slices.Contains(selection, "--all-groups") {
+		if d.isDefault(group) || slices.Contains(selection, "--all-groups") {
 			flags = append(flags, "--group="+group)
 		}
 	}
@@ -70,11 +58,4 @@ func (d pyproject) spellOut(selection []string) (flags []string) {
 		}
 	}
 	return flags
-}
-
-func submatches(pattern *regexp.Regexp, text string) (found []string) {
-	for _, match := range pattern.FindAllStringSubmatch(text, -1) {
-		found = append(found, match[1])
-	}
-	return found
 }

@@ -61,14 +61,24 @@ func (s *sender) checkPixi(prefix string) {
 		s.warnf("%s is newer than its environment, which is sent as it is; run pixi install first", envplan.PixiLock)
 	}
 	for _, name := range []string{"pixi.toml", envplan.ProjectFile} {
-		text, _ := os.ReadFile(filepath.Join(s.project, name)) // a project has one of them
-		if slices.ContainsFunc(submatches(tableHeader, string(text)), isActivation) {
+		var manifest map[string]any
+		_ = envplan.ReadTOML(filepath.Join(s.project, name), &manifest) // a project has one of them, which pixi has read
+		if hasActivation(manifest) {
 			s.warnf("a task does not apply the activation in %s; pass its variables with --env", name)
 		}
 	}
 }
 
-func isActivation(table string) bool { return slices.Contains(strings.Split(table, "."), "activation") }
+// hasActivation searches nested tables too, because each feature and each target may have its own activation.
+func hasActivation(table map[string]any) bool {
+	for name, entry := range table {
+		inner, isTable := entry.(map[string]any)
+		if isTable && (name == "activation" || hasActivation(inner)) {
+			return true
+		}
+	}
+	return false
+}
 
 // isOutdated runs one of uv's checks.
 func (i *installer) isOutdated(ctx context.Context, check []string) bool {
