@@ -84,6 +84,27 @@ func TestRulesAreThoseOfGit(t *testing.T) {
 	}
 }
 
+func TestNegationsAreThoseOfGit(t *testing.T) {
+	needs.Tools(t, "git", "sh")
+	t.Setenv("HOME", t.TempDir())
+	t.Setenv("XDG_CONFIG_HOME", "")
+	const create = `mkdir -p data a/a/b; touch x y data/README data/a.log a/x a/a/b/x; printf "$1" >.gitignore
+		git init -q; git ls-files --others --exclude-standard --exclude=.gitignore; rm -rf .git`
+
+	for _, lines := range []string{`data/**\n!data/README`, `*.log\n!data`, `*\n!*/\n!*.log`, `[!x]`, `**/a/b`} {
+		dir, _ := filepath.EvalSymlinks(t.TempDir())
+		cmd := exec.Command("sh", "-ec", create, "sh", lines)
+		cmd.Dir = dir
+		out, err := cmd.Output()
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got, want := kept(t, dir), strings.Fields(string(out)); !slices.Equal(got, want) {
+			t.Errorf("%s: kept %q; git keeps %q", lines, got, want)
+		}
+	}
+}
+
 func TestNamedFileAppliesOrIsRefused(t *testing.T) {
 	dir := t.TempDir()
 	for content, applies := range map[string]bool{

@@ -12,6 +12,9 @@ import (
 )
 
 // pattern is a line of an ignore file; see gitignore(5).
+//
+// The matcher of go-git 5 differs from git. For the lines "data/**" and "!data/README", it drops the README. For
+// "*.log" and "!data", it keeps data/a.log.
 type pattern struct {
 	base     string // the directory of its file, with a final slash, or ""
 	glob     string // for doublestar

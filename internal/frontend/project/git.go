@@ -133,6 +133,9 @@ func withoutLogins(text string) string {
 
 // sanitizeConfig returns the known settings of a file in the format of git-config(1), and names those that it has
 // dropped or changed. The names lack their subsections, which may be URLs.
+//
+// The parser of go-git 5 refuses files that git reads, such as one with [remote.origin] or a name in Latin-1. It also
+// turns a key without a value, which means true, into an empty one, which means false.
 func sanitizeConfig(text string) (sanitized string, changed []string) {
 	var out strings.Builder
 	var section, unwrittenHeader string

@@ -70,6 +70,7 @@ func TestSanitizeConfig(t *testing.T) {
 		"[Core]\n bare = false # SECRET\n sshCommand = SECRET\n":     "[Core] bare = false [core.sshcommand]",
 		`[remote "o"] url = https://SECRET@host/a?private=SECRET`:    `[remote "o"] url = https://host/a [remote.url]`,
 		"[remote \"o\"]\nurl = \"https://me:SEC\\\nR/E@T@host/a\"":   `[remote "o"] url = "https://host/a" [remote.url]`,
+		"[core]\nsymlinks\n[user]\nname = Jos\xe9":                   "[core] symlinks [user] name = Jos\xe9 []",
 		"[remote.o]\r\nurl = ssh://git@host/a\r\n":                   "[remote.o] url = ssh://git@host/a []",
 		"[url \"https://SECRET@host/\"]\ninsteadOf = a":              "[url.insteadof]",
 		"[http]\nextraHeader = a \\\n[user] name = SECRET\n; SECRET": "[http.extraheader]",
