@@ -1,6 +1,9 @@
 // Package shellword quotes the paths, names and values in a command that a message offers for pasting.
 // Bash and zsh read each result as one word with exactly the given text, also when they are interactive.
 //
+// syntax.Quote of mvdan.cc/sh quotes for scripts. It leaves the ! of "a!b" and "it's!x" open to the history expansion
+// of a prompt, and writes \u escapes, which bash does not decode in the C locale.
+//
 // Its functions are safe for concurrent use.
 package shellword
 

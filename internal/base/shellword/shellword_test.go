@@ -24,6 +24,7 @@ var quoted = map[string]string{
 	"$HOME `id`":       "'$HOME `id`'",
 	`a\b;"c"`:          `'a\b;"c"'`,
 	"it's":             `'it'\''s'`,
+	"it's!x":           `'it'\''s!x'`,
 	"größe":            "'größe'",
 	"a\n1 '!":          `$'a\0121 \047\041'`,
 	"\x1b\xff":         `$'\033\377'`,
