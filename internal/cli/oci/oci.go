@@ -2,7 +2,8 @@
 // only package that knows their formats, and only the command links it: a node needs no credentials.
 //
 // It avoids the packages remote and tarball of go-containerregistry, which neither resume a download nor
-// leave a layer as it is.
+// leave a layer as it is. Its package layout opens neither an archive nor a blob that is a symbolic link,
+// and does not check digests.
 //
 // [Open] resolves a [Reference] to a digest. Everything that is read afterward is verified against that
 // digest, so a tag that moves cannot mix two images. [Blob.Open] is safe for concurrent use; the methods of

@@ -190,6 +190,17 @@ func TestLinksStayInTheArchive(t *testing.T) {
 	mustFail(t, linkedTo(file(t, img.Layers[0])), "does not exist")
 }
 
+func TestLayoutWithLinkedBlob(t *testing.T) {
+	img := sample("amd64", 1)
+	dir := ocitest.Write(t, ocitest.Layout(map[string]ocitest.Image{"one": img}))
+	blob := filepath.Join(dir, "blobs", strings.Replace(ocitest.Digest(img.Config()), ":", "/", 1))
+	elsewhere := filepath.Join(t.TempDir(), "blob")
+	if err := errors.Join(os.Rename(blob, elsewhere), os.Symlink(elsewhere, blob)); err != nil {
+		t.Fatal(err)
+	}
+	mustPull(t, "oci:"+dir, img)
+}
+
 func TestLayout(t *testing.T) {
 	one, two := sample("amd64", 1), sample("amd64", 2)
 	mustPull(t, "oci:"+ocitest.Write(t, ocitest.Layout(map[string]ocitest.Image{"one": one})), one)
