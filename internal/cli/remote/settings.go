@@ -34,6 +34,9 @@ const (
 )
 
 // settings say how to reach S3. They come from the variables and files of the AWS command line.
+//
+// Package config of the AWS SDK does not read addressing_style or the endpoint_url below s3. It also finds no profile
+// that has a quoted name with a space, or that follows a byte order mark.
 type settings struct {
 	endpoint    *url.URL
 	region      string
