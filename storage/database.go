@@ -61,7 +61,7 @@ func openDatabase(disk vfs.FS, ballast *ballast, dir string, volatile bool) (*da
 		MaxOpenFiles:                openTables,
 		CompactionConcurrencyRange:  func() (int, int) { return 1, 1 },
 		DisableTableStats:           true, // a background job that only tunes compactions
-		FormatMajorVersion:          pebble.FormatNewest,
+		FormatMajorVersion:          databaseFormat,
 		Logger:                      pebbleLogger{},
 		Levels:                      bloomLevels(),
 	})

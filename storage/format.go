@@ -6,8 +6,11 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"strconv"
 
 	"github.com/cockroachdb/pebble/v2"
+	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/cockroachdb/pebble/v2/vfs/atomicfs"
 
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -29,6 +32,12 @@ const (
 	// overwrite it when they open the store. If it still matches the copy in formatKey, no such
 	// release has run since and added content that has no root.
 	witnessKey = "counts"
+
+	// databaseFormat is the format of Pebble's own files. It is not pebble.FormatNewest, because a program that embeds
+	// a node may link a newer Pebble. That would convert the store, and the program's previous build could not open it.
+	databaseFormat = pebble.FormatValueSeparation
+	// databaseMarker names the file in which Pebble records that format, such as marker.format-version.000011.024.
+	databaseMarker = "format-version"
 )
 
 var (
@@ -37,6 +46,24 @@ var (
 	ErrUnnamed = errors.New("files stored by an earlier release have not been marked for retention yet: try again in a minute")
 	errNewer   = errors.New("a later release of meshnode has written it: update this one")
 )
+
+// checkDatabaseFormat returns errNewer if a newer Pebble has converted the database in dir. Pebble's own error for
+// that has no type, and so would pass for damage.
+func checkDatabaseFormat(disk vfs.FS, dir string) error {
+	marker, err := atomicfs.ReadMarker(disk, dir, databaseMarker)
+	if err != nil { // the store is new, or opening it will report the fault
+		return nil
+	}
+	found, err := strconv.ParseUint(marker, 10, 64)
+	if err != nil { // likewise
+		return nil
+	}
+	if found > uint64(pebble.FormatNewest) {
+		return fmt.Errorf("its database has Pebble's format %d, and this build reads up to %d: %w",
+			found, pebble.FormatNewest, errNewer)
+	}
+	return nil
+}
 
 // loadFormat determines whether all content has roots. That is trivially true of an empty store, so
 // its format is written before anything else.

@@ -6,6 +6,10 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/cockroachdb/pebble/v2"
+	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/cockroachdb/pebble/v2/vfs/atomicfs"
+
 	"github.com/meshnode/meshnode/internal/core/data/dag/dagtest"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -64,6 +68,29 @@ func TestNothingIsCollectedBeforeItIsNamed(t *testing.T) {
 	if _, err := Open(s.dir); !errors.Is(err, errNewer) {
 		t.Errorf("a store of a later format opens: %v", err)
 	}
+}
+
+func TestDatabaseOfNewerPebbleIsNotDamaged(t *testing.T) {
+	s := open(t, t.TempDir())
+	block := rawBlock(t, s, 1, 100)
+	ok(t, s.Close())
+	marker, written, err := atomicfs.LocateMarker(vfs.Default, filepath.Join(s.dir, metaDir), databaseMarker)
+	ok(t, err)
+	defer marker.Close()
+	if written != "024" {
+		t.Errorf("the database has format %s, which earlier releases cannot open", written)
+	}
+
+	ok(t, marker.Move((pebble.FormatNewest + 1).String()))
+	if _, err := Open(s.dir); !errors.Is(err, errNewer) || errors.Is(err, ErrDamaged) {
+		t.Errorf("Open returned %v, want only %v", err, errNewer)
+	}
+	if _, err := Rebuild(s.dir); !errors.Is(err, errNewer) {
+		t.Errorf("Rebuild returned %v, want %v", err, errNewer)
+	}
+
+	ok(t, marker.Move(written))
+	wantBlocks(t, open(t, s.dir), block)
 }
 
 // TestTops finds the files and directories of a store that also holds job data.

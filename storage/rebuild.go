@@ -52,6 +52,9 @@ func Rebuild(dir string) (aside string, err error) {
 	}
 	defer unlockFile(lock)
 	old, fresh := filepath.Join(dir, metaDir), filepath.Join(dir, rebuiltDir)
+	if err := checkDatabaseFormat(vfs.Default, old); err != nil { // its tables would all seem unreadable
+		return "", fmt.Errorf("rebuilding the database in %s: %w", dir, err)
+	}
 	aside = filepath.Join(dir, damagedDir, fmt.Sprintf("%s-%d", metaDir, time.Now().Unix()))
 	err = errors.Join(os.RemoveAll(fresh), os.MkdirAll(filepath.Dir(aside), 0o700))
 	if err == nil {

@@ -33,6 +33,9 @@ func (s *Store) openRepairing(volatile bool) error {
 	if err != nil {
 		return err
 	}
+	if err := checkDatabaseFormat(s.disk, dir); err != nil {
+		return err
+	}
 	s.meta, err = openDatabase(s.disk, s.ballast, dir, volatile)
 	if err == nil || !pebble.IsCorruptionError(err) {
 		return wrapDamaged(err)
