@@ -35,6 +35,7 @@ func newDHT(h host.Host, member func(peer.ID) bool, refresh bool) (*dht.IpfsDHT,
 		dht.RoutingTableFilter(func(_ any, p peer.ID) bool { return member(p) }),
 		dht.QueryFilter(func(_ any, info peer.AddrInfo) bool { return member(info.ID) }),
 		dht.DisableValues(),
+		dht.RoutingTablePersistence(0), // the DHT would redial saved peers without the mesh's backoff
 	}
 	if !refresh {
 		opts = append(opts, dht.DisableAutoRefresh())
