@@ -1,6 +1,7 @@
 package oci
 
 import (
+	"bytes"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -68,11 +69,7 @@ func (r *registry) root(ctx context.Context, documents documentCache) ([]byte, e
 	if data := documents.get(digest); err == nil && data != nil {
 		return data, nil
 	}
-	response, err := r.askManifest(ctx, http.MethodGet, identifier)
-	if err != nil {
-		return nil, err
-	}
-	data, err := readDocument(response.Body)
+	data, err := r.readManifest(ctx, identifier)
 	switch {
 	case err != nil:
 		return nil, err
@@ -83,9 +80,13 @@ func (r *registry) root(ctx context.Context, documents documentCache) ([]byte, e
 	return data, nil
 }
 
-// digestOfTag returns "" if the registry does not say. A request for the manifest then reports why.
+// digestOfTag returns "" if the registry does not say. A request for the manifest then waits, or reports why.
 func (r *registry) digestOfTag(ctx context.Context, tag string) string {
-	response, err := r.askManifest(ctx, http.MethodHead, tag)
+	server, err := r.connect(ctx)
+	if err != nil {
+		return ""
+	}
+	response, err := r.askManifest(ctx, server, http.MethodHead, tag)
 	if err != nil {
 		return ""
 	}
@@ -94,11 +95,11 @@ func (r *registry) digestOfTag(ctx context.Context, tag string) string {
 }
 
 func (r *registry) manifest(ctx context.Context, d v1.Descriptor) (io.ReadCloser, error) {
-	response, err := r.askManifest(ctx, http.MethodGet, d.Digest.String())
+	data, err := r.readManifest(ctx, d.Digest.String())
 	if err != nil {
 		return nil, err
 	}
-	return response.Body, nil
+	return io.NopCloser(bytes.NewReader(data)), nil
 }
 
 func (r *registry) blob(ctx context.Context, d v1.Descriptor) (io.ReadCloser, error) {
@@ -109,11 +110,26 @@ func (r *registry) blob(ctx context.Context, d v1.Descriptor) (io.ReadCloser, er
 	return server.Blob(r.url("blobs", d.Digest.String()), d.Size).Open(ctx)
 }
 
-func (r *registry) askManifest(ctx context.Context, method, identifier string) (*http.Response, error) {
+// readManifest downloads a manifest or an index. It outlasts a rate limit, a restart and a broken connection.
+func (r *registry) readManifest(ctx context.Context, identifier string) ([]byte, error) {
 	server, err := r.connect(ctx)
 	if err != nil {
 		return nil, err
 	}
+	var data []byte
+	err = server.Retry(ctx, func() error {
+		response, err := r.askManifest(ctx, server, http.MethodGet, identifier)
+		if err != nil {
+			return err
+		}
+		data, err = readDocument(response.Body)
+		return remote.Classify(err, 0)
+	})
+	return data, err
+}
+
+// askManifest makes one request.
+func (r *registry) askManifest(ctx context.Context, server *remote.BlobServer, method, identifier string) (*http.Response, error) {
 	request := &http.Request{Method: method, URL: r.url("manifests", identifier), Header: http.Header{"Accept": {manifestTypes}}}
 	response, err := server.Client().Do(request.WithContext(ctx))
 	if err != nil {
@@ -145,18 +161,19 @@ func (r *registry) logIn(ctx context.Context) (*remote.BlobServer, error) {
 		return nil, cause.WithHint(fmt.Errorf("reading your credentials for %s: %w", repository.RegistryStr(), err),
 			"check config.json in $DOCKER_CONFIG or ~/.docker, and that the credential helper that it names is in PATH")
 	}
-	var via http.RoundTripper = &tlsGuard{next: r.base, registry: hostname(repository.RegistryStr()), asked: r.ref.plainHTTP}
-	via = transport.NewRetry(via, transport.WithRetryStatusCodes(
-		http.StatusInternalServerError, http.StatusBadGateway, http.StatusServiceUnavailable, http.StatusGatewayTimeout))
-	via = transport.NewUserAgent(via, "meshnode/"+api.Version)
-	via, err = transport.NewWithContext(ctx, repository.Registry, credentials, via, []string{repository.Scope(transport.PullScope)})
-	if err != nil {
-		return nil, r.explain(err)
-	}
-	return r.remote.BlobServer(repository.RegistryStr(), redactor{via}), nil
+	guard := &tlsGuard{next: r.base, registry: hostname(repository.RegistryStr()), asked: r.ref.plainHTTP}
+	scopes := []string{repository.Scope(transport.PullScope)}
+	return r.remote.BlobServer(ctx, repository.RegistryStr(), guard, func(via http.RoundTripper) (http.RoundTripper, error) {
+		via = transport.NewUserAgent(via, "meshnode/"+api.Version)
+		via, err := transport.NewWithContext(ctx, repository.Registry, credentials, via, scopes)
+		if err != nil {
+			return nil, r.explain(err)
+		}
+		return redactor{via}, nil
+	})
 }
 
-// explain redacts the error of a request, and adds the remedy.
+// explain redacts and classifies the error of a request, and adds the remedy.
 func (r *registry) explain(err error) error {
 	host := r.ref.name.Context().RegistryStr()
 	status := 0
@@ -179,7 +196,7 @@ func (r *registry) explain(err error) error {
 	case speaksHTTP && !r.ref.plainHTTP:
 		hint = "if the registry has no TLS, and you trust the network with your password, pass " + shellword.Quote("http://"+r.ref.name.Name())
 	}
-	return cause.WithHint(redact(err), hint)
+	return remote.Classify(cause.WithHint(redact(err), hint), status)
 }
 
 // tlsGuard refuses plain HTTP that the user has not chosen. The library would also use it for any private

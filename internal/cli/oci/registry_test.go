@@ -8,6 +8,7 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -173,6 +174,65 @@ func logIn(t *testing.T, r *ocitest.Registry) string {
 func challenge(w http.ResponseWriter, q *http.Request) {
 	w.Header().Set("WWW-Authenticate", `Bearer realm="http://`+q.Host+`/token"`)
 	w.WriteHeader(http.StatusUnauthorized)
+}
+
+// TestEveryRequestOutlastsAnOutage fails the first GET of each kind of request.
+func TestEveryRequestOutlastsAnOutage(t *testing.T) {
+	r, img := ocitest.NewRegistry(t), sample("amd64", 1)
+	ref, _ := r.Push("v1", img, sample("arm64", 2))
+	logIn(t, r)
+	refuse := func(status int) http.HandlerFunc {
+		return func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(status) }
+	}
+	cutOff := func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("Content-Length", "100")
+		fmt.Fprint(w, "{")
+	}
+	for _, c := range []struct {
+		path  string // a regular expression
+		fault http.HandlerFunc
+	}{
+		{"^/v2/$", refuse(http.StatusTooManyRequests)},
+		{"^/token$", refuse(http.StatusTooManyRequests)},
+		{"/manifests/v1$", refuse(http.StatusServiceUnavailable)},
+		{"/manifests/v1$", cutOff},
+		{"/manifests/sha256:", refuse(http.StatusTooManyRequests)},
+	} {
+		path := regexp.MustCompile(c.path)
+		var failed atomic.Bool
+		r.Intercept(func(w http.ResponseWriter, q *http.Request) bool {
+			switch {
+			case q.Method == http.MethodGet && path.MatchString(q.URL.Path) && !failed.Swap(true):
+				c.fault(w, q)
+			case q.URL.Path == "/token":
+				fmt.Fprint(w, `{"token": "t0ken"}`)
+			case q.Header.Get("Authorization") != "Bearer t0ken":
+				challenge(w, q)
+			default:
+				return false
+			}
+			return true
+		})
+		if _, err := pull(t.Context(), ref, "", "amd64"); err != nil || !failed.Load() {
+			t.Errorf("%s: got %v; the fault has occurred: %v", c.path, err, failed.Load())
+		}
+	}
+}
+
+func TestLongRateLimitFailsAtOnce(t *testing.T) {
+	isolate(t)
+	r := ocitest.NewRegistry(t)
+	ref, _ := r.Push("v1", sample("amd64", 1))
+	r.Intercept(func(w http.ResponseWriter, q *http.Request) bool {
+		if !strings.Contains(q.URL.Path, "/manifests/") {
+			return false
+		}
+		w.Header().Set("Retry-After", "3600")
+		w.WriteHeader(http.StatusTooManyRequests)
+		return true
+	})
+	mustFail(t, ref, "asks to try again in")
+	mustFail(t, ref, "docker login")
 }
 
 func TestErrorsHaveNoCredentials(t *testing.T) {

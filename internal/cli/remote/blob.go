@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"net/url"
 
+	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/base/location"
 )
 
@@ -22,11 +23,39 @@ type BlobServer struct {
 // Transport returns a new transport that uses the user's proxy, and fails when a connection stalls.
 func (c *Client) Transport() *http.Transport { return c.newTransport() }
 
-// BlobServer returns a server that is reached through via, which may add credentials. It must have answered before.
-func (c *Client) BlobServer(name string, via http.RoundTripper) *BlobServer {
+// LogIn makes its requests through base, and returns a transport that adds the credentials. See [Classify] for its error.
+type LogIn func(base http.RoundTripper) (http.RoundTripper, error)
+
+// BlobServer logs in to a server that is reached through base.
+func (c *Client) BlobServer(ctx context.Context, name string, base http.RoundTripper, logIn LogIn) (*BlobServer, error) {
 	s := &server{client: c, name: name}
-	s.answered.Store(true)
-	return &BlobServer{s, &http.Client{Transport: pacedTransport{via, s}, CheckRedirect: checkRedirect}}
+	var via http.RoundTripper
+	err := s.retry(ctx, func() (err error) {
+		via, err = logIn(pacedTransport{base, s})
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	return &BlobServer{s, &http.Client{Transport: via, CheckRedirect: checkRedirect}}, nil
+}
+
+// Retry repeats a request of Client as it would one for a blob. See [Classify] for the request's error.
+func (s *BlobServer) Retry(ctx context.Context, request func() error) error {
+	return s.server.retry(ctx, request)
+}
+
+// Classify marks the error of a request if the request should be repeated. The status is that of the
+// server's refusal, or 0.
+func Classify(err error, status int) error {
+	transient := isBroken(err)
+	if status != 0 {
+		transient = errors.Is(&statusError{status: status}, errTransient)
+	}
+	if transient {
+		return cause.Mark(err, errTransient)
+	}
+	return err
 }
 
 // Client returns a client for other requests to the server. It follows no redirect from https to http.

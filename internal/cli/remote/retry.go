@@ -94,13 +94,15 @@ func (e *statusError) Error() string {
 	return text
 }
 
-// Is implements the test for errTransient. S3 reports some transient failures with the status 200 or 400.
+// Is implements the test for errTransient. S3 reports some transient failures with the status 200, 400 or 409.
 func (e *statusError) Is(target error) bool {
 	if target != errTransient {
 		return false
 	}
 	switch e.code {
 	case "InternalError", "RequestTimeout", "SlowDown", "IncompleteBody", "BadDigest":
+		return true
+	case "ConditionalRequestConflict", "OperationAborted": // another request for the object was in progress
 		return true
 	}
 	switch e.status {
@@ -128,14 +130,26 @@ func Redact(err error) error { return cause.Reword(err, secretPart.ReplaceAllStr
 
 // requestError removes URLs' credentials from the error of a request, and marks it if the connection failed.
 func requestError(err error) error {
-	_, broken := errors.AsType[*net.OpError](err)
+	broken := isBroken(err)
 	if failed, ok := errors.AsType[*url.Error](err); ok {
-		_, untrusted := errors.AsType[*tls.CertificateVerificationError](err)
-		err, broken = failed.Err, !untrusted && !errors.Is(err, ErrPlainHTTP)
+		err = failed.Err
 	}
 	err = Redact(err)
-	if broken || errors.Is(err, io.ErrUnexpectedEOF) {
+	if broken {
 		return cause.Mark(err, errTransient)
 	}
 	return err
+}
+
+// isBroken reports whether a request failed because of its connection, and so may succeed on another.
+func isBroken(err error) bool {
+	if _, untrusted := errors.AsType[*tls.CertificateVerificationError](err); untrusted {
+		return false
+	}
+	if errors.Is(err, ErrPlainHTTP) || errors.Is(err, errRedirect) {
+		return false
+	}
+	_, inRequest := errors.AsType[*url.Error](err)
+	_, inNetwork := errors.AsType[*net.OpError](err)
+	return inRequest || inNetwork || errors.Is(err, io.ErrUnexpectedEOF)
 }

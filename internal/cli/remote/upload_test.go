@@ -130,6 +130,26 @@ func TestUploadReplacesOnlyIfAsked(t *testing.T) {
 	}
 }
 
+func TestUploadOutlastsConflict(t *testing.T) {
+	b := newBucket(t)
+	for _, code := range []string{"ConditionalRequestConflict", "OperationAborted"} {
+		var refused atomic.Bool
+		b.Inject(func(w http.ResponseWriter, r *http.Request, server http.Handler) {
+			if r.Header.Get("If-None-Match") == "" || refused.Swap(true) {
+				server.ServeHTTP(w, r)
+				return
+			}
+			io.Copy(io.Discard, r.Body)
+			w.WriteHeader(http.StatusConflict)
+			io.WriteString(w, "<Error><Code>"+code+"</Code></Error>")
+		})
+		_, err := putAll(t.Context(), newClient(), "s3://lab/"+code, false, fileOf("", "new"))
+		if err != nil || !refused.Load() || b.Objects("")[code] != "new" {
+			t.Errorf("%s: got %v and %q; refused: %v", code, err, b.Objects(""), refused.Load())
+		}
+	}
+}
+
 func TestUploadRefusesWhatBucketsCannotHold(t *testing.T) {
 	b := newBucket(t)
 	for url, file := range map[string]File{
