@@ -21,6 +21,16 @@ import (
 // ContentType is the media type of the output.
 const ContentType = string(expfmt.FmtText)
 
+// These label values have a series even at zero. Otherwise a rule such as increase(...) > 0 would miss the first event.
+var (
+	memberStates = []api.PeerState{api.Alive, api.Suspect, api.Dead, api.Left, api.Away, api.Older}
+	refusals     = []api.Refusal{
+		api.RefusedMalformed, api.RefusedBounds, api.RefusedFlood, api.RefusedStranger, api.RefusedSignature,
+		api.RefusedSigner, api.RefusedTask, api.RefusedJob, api.RefusedFinal, api.RefusedCancel,
+		api.RefusedSubmitter, api.RefusedExpired, api.RefusedFull, api.RefusedReplay, api.RefusedIgnored,
+	}
+)
+
 // Snapshot is the node state that the metrics are derived from.
 type Snapshot struct {
 	Status api.Status
@@ -59,10 +69,12 @@ func write(w io.Writer, families []*dto.MetricFamily) error {
 // families returns all metrics. The standard process metrics get the given labels.
 func (s Snapshot) families(processLabels ...string) []*dto.MetricFamily {
 	st := s.Status
-	members := map[string]int64{}
+	members := zeros(memberStates)
 	for _, p := range s.Peers {
 		members[string(p.State)]++
 	}
+	refused := zeros(refusals)
+	maps.Copy(refused, st.Refused)
 	full := 0.0
 	if st.Full != "" {
 		full = 1
@@ -83,7 +95,7 @@ func (s Snapshot) families(processLabels ...string) []*dto.MetricFamily {
 		gauge("process_resident_memory_bytes", "Resident memory size in bytes.", newSample(float64(st.RSSBytes), processLabels...)),
 		counter("meshnode_messages_sent_total", "Messages and RPCs sent to other members.", samplesOf("kind", st.Sent)...),
 		counter("meshnode_messages_received_total", "Messages and RPCs received from other members.", samplesOf("kind", st.Received)...),
-		counter("meshnode_refused_total", "Messages and RPCs from other members that this node rejected.", samplesOf("cause", st.Refused)...),
+		counter("meshnode_refused_total", "Messages and RPCs from other members that this node rejected.", samplesOf("cause", refused)...),
 		counter("meshnode_stream_bytes_total", "Bytes transferred on streams, by protocol and direction.", streams(st.Traffic)...),
 	}
 	for _, p := range s.Peers {
@@ -118,6 +130,15 @@ func newSample(value float64, labels ...string) sample {
 		s.labels = append(s.labels, &dto.LabelPair{Name: proto.String(pair[0]), Value: proto.String(pair[1])})
 	}
 	return s
+}
+
+// zeros returns a count of zero for each value of a label.
+func zeros[T ~string](values []T) map[string]int64 {
+	counts := map[string]int64{}
+	for _, value := range values {
+		counts[string(value)] = 0
+	}
+	return counts
 }
 
 // samplesOf returns one sample per map entry, with the key as the value of label.

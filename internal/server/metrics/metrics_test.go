@@ -2,6 +2,8 @@ package metrics
 
 import (
 	"bytes"
+	"os"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -17,6 +19,7 @@ func TestOutputParses(t *testing.T) {
 	s := Snapshot{
 		Status: api.Status{
 			Name: name, Running: 2, Full: "the disk is full", Sent: map[string]int64{"offer": 7},
+			Refused: map[string]int64{string(api.RefusedJob): 6},
 			Traffic: map[string]api.Traffic{"/x/1": {ReceivedBytes: 3, SentBytes: 4}},
 		},
 		Peers: []api.Peer{{Self: true, State: api.Alive, FreeDisk: 1 << 40}, {State: api.Alive}, {State: api.Dead}},
@@ -47,12 +50,39 @@ func TestOutputParses(t *testing.T) {
 	}
 	for key, want := range map[string]float64{
 		"meshnode_info": 1, "meshnode_tasks_running": 2, "meshnode_disk_full": 1, "meshnode_disk_free_bytes": 1 << 40,
-		"meshnode_members alive": 2, "meshnode_members dead": 1,
+		"meshnode_members alive": 2, "meshnode_members dead": 1, "meshnode_members suspect": 0,
+		"meshnode_refused_total unknown_job": 6, "meshnode_refused_total malformed": 0,
 		"meshnode_messages_sent_total offer": 7, "meshnode_stream_bytes_total /x/1 received": 3,
 		"meshnode_stream_bytes_total /x/1 sent": 4, "meshnode_too_few_copies files": 5, "meshnode_too_few_copies results": 0,
 	} {
 		if v, there := got[key]; !there || v != want {
 			t.Errorf("%s is %v (%v), want %v", key, v, there, want)
+		}
+	}
+}
+
+// TestSeriesStartAtZero compares the series of a new node with the constants that package api declares.
+func TestSeriesStartAtZero(t *testing.T) {
+	var text strings.Builder
+	if err := Write(&text, Snapshot{}); err != nil {
+		t.Fatal(err)
+	}
+	for _, c := range []struct{ file, kind, series string }{
+		{"peer.go", "PeerState", "meshnode_members{state="},
+		{"refusal.go", "Refusal", "meshnode_refused_total{cause="},
+	} {
+		source, err := os.ReadFile("../../../api/" + c.file)
+		if err != nil {
+			t.Fatal(err)
+		}
+		constants := regexp.MustCompile(c.kind+` = ("\w+")`).FindAllStringSubmatch(string(source), -1)
+		if len(constants) == 0 {
+			t.Errorf("%s declares no %s", c.file, c.kind)
+		}
+		for _, constant := range constants {
+			if want := c.series + constant[1] + "} 0\n"; !strings.Contains(text.String(), want) {
+				t.Errorf("the metrics lack %q", want)
+			}
 		}
 	}
 }
