@@ -22,6 +22,8 @@ OWN = {
     "indirect.py": "lazy import double\ndef of(x): return double.of(x)",
     "settings.py": "OPTIONS = {'scale': 1}\ndef scaled(x): return OPTIONS['scale'] * x",
     "broken.py": "raise RuntimeError('there is no GPU')",
+    "loud.py": "print('loud has run')",
+    "package/loud.py": "print('package.loud has run')",
     "package/__init__.py": "",
     "package/triple.py": "def of(x): return 3 * x",
 }
@@ -47,6 +49,72 @@ class TestDeferred(MeshTest):
             def f(x):
                 tag = xml.dom.minidom.parseString("<a/>").firstChild.tagName
                 return indirect.of(x), package.triple.of(x), Fraction(x, 2), tag, x or missing.name or broken.name
+        """)
+
+    def run_everywhere(self, source: str) -> list[str]:
+        """Returns all that a program prints while a pool, a job and an RDD each compute f(1)."""
+        ending = """
+            from meshnode.spark import SparkContext
+            with meshnode.Pool(1) as pool:
+                print(pool.apply(f, (1,)))
+            print(*meshnode.submit(f, [1]).results())
+            print(*SparkContext().parallelize([1], 1).map(f).collect())
+        """
+        output, errors = self.run_program(textwrap.dedent(source) + textwrap.dedent(ending))
+        return output + [line for line in errors if "has run" in line or "warning" in line]
+
+    def test_failed_lazy_import_raises_its_own_error(self) -> None:
+        output = self.run_everywhere("""
+            lazy import broken, missing
+            lazy import missing.part as part
+            lazy from double import absent
+            def f(x):
+                raised = []
+                for use in (lambda: missing, lambda: part, lambda: absent, lambda: broken):
+                    try:
+                        use()
+                    except Exception as e:
+                        raised.append(type(e).__name__)
+                return " ".join(raised)
+        """)
+        self.assertEqual(output, ["ModuleNotFoundError ModuleNotFoundError ImportError RuntimeError"] * 3)
+
+    def test_unused_lazy_import_does_not_run(self) -> None:
+        for first in ("pass", "import package"):
+            with self.subTest(first):
+                output = self.run_everywhere(f"""
+                    {first}
+                    lazy import loud, package.loud, package.triple
+                    lazy import package.triple as aliased
+                    lazy from package import triple
+                    lazy from double import of
+                    def f(x):
+                        if x < 0:
+                            return loud, package.loud
+                        return package.triple.of(x), aliased.of(x), triple.of(x), of(x), "loud" in sys.modules
+                """)
+                self.assertEqual(output, ["(3, 3, 3, 2, False)"] * 3)
+
+    def test_lazy_import_sees_changes_to_its_module(self) -> None:
+        output, _ = self.run_program("""
+            lazy from settings import OPTIONS
+            def scale():
+                return OPTIONS["scale"]
+            with meshnode.Pool(1) as pool:
+                print(pool.apply(scale))
+                import settings
+                settings.OPTIONS["scale"] = 2
+                print(pool.apply(scale))
+                OPTIONS["scale"] = 3
+                print(pool.apply(scale))
+        """)
+        self.assertEqual(output, ["1", "2", "3"])
+
+    def test_template_string(self) -> None:
+        self.compare("""
+            GREETING = t"{'world'!r:>9}"
+            def f(x):
+                return GREETING.values, GREETING.interpolations[0].format_spec
         """)
 
     def test_lazily_imported_object_is_that_of_its_module(self) -> None:

@@ -20,7 +20,7 @@ from typing import Any
 
 from .._files import lookups
 from .._packages import modules
-from .._pickling import deferred, fingerprints, usage
+from .._pickling import fingerprints, lazy_imports, usage
 from .._system import variables
 from .._system.machine import working_directory
 from . import inputs
@@ -273,7 +273,7 @@ def install() -> None:
     """Begins to observe this process."""
     modules.library_directories()  # the observers need them, and finding them reads variables
     for module in (sys.modules[__name__], lookups, modules, variables, inputs, usage):
-        deferred.load_imports(vars(module), [(name,) for name in vars(module)])  # with -X lazy_imports=all
+        lazy_imports.perform(vars(module), [(name,) for name in vars(module)])  # with -X lazy_imports=all
     sys.addaudithook(_audit)
     lookups.shared_read = shared
     lookups.wrap_stat(_stat, always=True)

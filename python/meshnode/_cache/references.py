@@ -8,7 +8,7 @@ import types
 from collections.abc import Container, Iterator
 from typing import Any
 
-from .._pickling import deferred, usage
+from .._pickling import lazy_imports, usage
 from . import package_digests
 
 # With these, code can reach globals and modules that it does not name.
@@ -49,7 +49,7 @@ def globals_of(f: types.FunctionType, ignore: Container[str]) -> Iterator[tuple[
     """Yields the globals that a function uses. Of the program's modules, it yields only the attributes used."""
     used = usage.of(f.__code__)
     words = sorted(used.words) if used.names & _EVALUATING else ()
-    deferred.load_imports(f.__globals__, used.paths)
+    lazy_imports.perform(f.__globals__, used.paths)
     for path in (*used.paths, *((word,) for word in words)):
         if path[0] not in f.__globals__:
             continue  # a builtin
@@ -68,7 +68,7 @@ def reads_annotations(f: types.FunctionType) -> bool:
 def imported(value: Any) -> Any:
     """Returns a value, or what it imports if it is a lazy import."""
     try:
-        return deferred.resolved(value)
+        return lazy_imports.resolved(value)
     except Exception:  # the function may never get that far
         return "missing"
 

@@ -14,7 +14,7 @@ from typing import NamedTuple
 
 from .._packages import distributions, modules, package_choice
 from .._packages.distributions import Distribution
-from .._pickling import usage, values
+from .._pickling import lazy_imports, usage, values
 
 # A notebook's kernel imports these and their dependencies, which say nothing about the job.
 _INTERACTIVE = ("ipykernel", "ipython")
@@ -48,6 +48,7 @@ def select(installed: dict[str, Distribution], required: Iterable[str], optional
     waiting = {
         *named,
         *_loaded(installed),
+        *lazy_imports.sent,
         *(name for code in list(values.sent_code) for name in usage.of(code).packages),
     }
     seen: set[str] = set()

@@ -1,4 +1,4 @@
-"""What Python evaluates only on first use: type aliases, annotations since 3.14, and lazy imports since 3.15.
+"""What Python evaluates only on first use: type aliases, and annotations since 3.14. See also lazy_imports.
 
 Such a value refers to its whole module, so it cannot be sent or hashed as it is. It is evaluated first.
 """
@@ -9,50 +9,12 @@ import contextlib
 import functools
 import sys
 import types
-from collections.abc import Iterable, Mapping
 from typing import TYPE_CHECKING, Any
+
+from . import lazy_imports
 
 if TYPE_CHECKING:
     import inspect
-
-# The type of a global that a lazy import has bound, until its first use. It is None before Python 3.15.
-LAZY_IMPORT: Any = getattr(types, "LazyImportType", None)
-
-
-def load_imports(namespace: Mapping[str, Any], paths: Iterable[tuple[str, ...]]) -> None:
-    """Performs the lazy imports along dotted names that begin in a namespace, such as ("xml", "dom", "minidom")."""
-    if LAZY_IMPORT is None:
-        return
-    for root, *attributes in paths:
-        with contextlib.suppress(Exception):  # the code may never get that far
-            value = resolved(namespace.get(root))
-            for attribute in attributes:
-                if not isinstance(value, types.ModuleType):
-                    break
-                value = _attribute(value, attribute)
-
-
-def bind_imports(paths: Iterable[tuple[str, ...]]) -> None:
-    """Is like load_imports for the main module, and also replaces its lazy globals with what they stand for."""
-    main = sys.modules["__main__"]
-    for path in paths:
-        load_imports(vars(main), [path])
-        if type(vars(main).get(path[0])) is LAZY_IMPORT:
-            with contextlib.suppress(Exception):
-                getattr(main, path[0])
-
-
-def resolved(value: Any) -> Any:
-    """Returns what a lazy import stands for, and any other value unchanged. The import may raise anything."""
-    return value.resolve() if type(value) is LAZY_IMPORT else value
-
-
-def _attribute(module: types.ModuleType, name: str) -> Any:
-    """Returns an attribute, or None. It does not call the module's own __getattr__, which may import anything."""
-    prefix = f"{module.__name__}.{name}."
-    pending: Iterable[str] = tuple(getattr(sys, "lazy_modules", ()))
-    is_known = name in vars(module) or any(f"{other}.".startswith(prefix) for other in pending)
-    return getattr(module, name, None) if is_known else None
 
 
 def annotations_of(owner: Any) -> dict[str, Any]:
@@ -114,8 +76,9 @@ def is_forward_reference(value: Any) -> bool:
 
 def reduce(obj: Any) -> Any:
     """Reduces a lazy import, a ForwardRef or an __annotate__ function, or returns NotImplemented."""
-    if type(obj) is LAZY_IMPORT:
-        return _same, (obj.resolve(),)
+    if type(obj) is lazy_imports.TYPE:
+        value = lazy_imports.if_loaded(obj)
+        return lazy_imports.reduce(obj) if value is obj else (_same, (value,))
     if is_forward_reference(obj):
         module = obj.__forward_module__ or getattr(obj.__owner__, "__module__", None)
         return _forward_reference, (type(obj), obj.__forward_arg__, module, obj.__forward_is_class__)

@@ -14,7 +14,6 @@ program rebinds or changes is sent again, so each call sees the version of its o
 
 from __future__ import annotations
 
-import contextlib
 import dis
 import functools
 import itertools
@@ -29,7 +28,7 @@ from collections.abc import Container, Iterable, Sequence
 from typing import Any, NamedTuple
 
 from .._system.output import report_once
-from . import blob_cache, constants, deferred, fingerprints, imported, recipes, unpickling, usage, values, versions
+from . import blob_cache, constants, fingerprints, imported, lazy_imports, recipes, unpickling, usage, values, versions
 from .baselines import Baseline
 from .blob_store import store
 from .blobs import Blob
@@ -324,8 +323,8 @@ class Definitions:
         return dynamic
 
     def _entry(self, main: dict[str, Any], name: str, optional: bool) -> _Entry:
-        if type(main[name]) is deferred.LAZY_IMPORT:
-            self._import(main, name)
+        if type(main[name]) is lazy_imports.TYPE:
+            self._bind_if_loaded(main, name)
         value, known = main[name], self._entries.get(name)
         settled = known is not None and (optional or not known.provisional)
         changed = known is not None and known.value is _OUTDATED and self._follows
@@ -359,11 +358,11 @@ class Definitions:
             self._snapshots.recreated.discard(name)
         return entry
 
-    def _import(self, main: dict[str, Any], name: str) -> None:
-        """Performs the lazy import of a global, which is then like any other imported object."""
-        with contextlib.suppress(Exception):  # the snapshot reports it
-            main[name] = main[name].resolve()
-            deferred.bind_imports([(name,)])
+    def _bind_if_loaded(self, main: dict[str, Any], name: str) -> None:
+        """Makes a lazy import whose module is loaded like any other imported object."""
+        lazy_imports.bind_loaded(main, [name])
+        if type(main[name]) is not lazy_imports.TYPE:
+            lazy_imports.bind_loaded(vars(sys.modules[MAIN]), [name])
             self._snapshots.homes = imported.from_own_modules()
 
     def _baseline(self, name: str, value: Any) -> Baseline | None:

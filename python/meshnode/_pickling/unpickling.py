@@ -20,7 +20,7 @@ import types
 from collections.abc import Mapping
 from typing import Any, Callable, NamedTuple
 
-from . import blob_cache, fingerprints, usage
+from . import blob_cache, fingerprints, lazy_imports, usage
 
 MAIN = "__main__"
 BUNDLE = struct.Struct(">Q")  # precedes a call: the number of its bundle, or 0
@@ -256,7 +256,7 @@ class Main(types.ModuleType):
         if name not in INTRINSIC:
             received.take(None, "define", [name])
         if name in vars(self):
-            return vars(self)[name]
+            return lazy_imports.resolved(vars(self)[name])
         if name in received.faults:
             raise AttributeError(received.explain(name))
         raise AttributeError(f"module '__main__' has no attribute {name!r}")
@@ -328,7 +328,7 @@ def cell() -> Any:
 
 
 def fill(f: types.FunctionType, state: Any) -> None:
-    attributes, contents, submodules = state
+    attributes, contents, submodules, *pending = state
     f.__dict__.update(attributes.pop("__dict__"))
     for name, value in attributes.items():
         setattr(f, name, value)
@@ -337,6 +337,8 @@ def fill(f: types.FunctionType, state: Any) -> None:
             target.cell_contents = content[0]
     for module in submodules:
         importlib.import_module(module)
+    for module in pending:
+        lazy_imports.declare(module)
 
 
 def sentinel(name: str, text: str) -> Any:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import contextlib
 import dis
 import functools
 import re
@@ -11,7 +10,7 @@ import types
 import weakref
 from typing import Any, NamedTuple, TypeVar
 
-from . import deferred
+from . import lazy_imports
 
 T = TypeVar("T")
 
@@ -134,11 +133,8 @@ def _distinct(items: list[T]) -> tuple[T, ...]:
 def submodules(f: types.FunctionType) -> list[str]:
     """Returns the loaded modules that a function reaches through their package, such as os.path."""
     usage, found = of(f.__code__), []
-    deferred.load_imports(f.__globals__, usage.paths)
     for name in usage.globals:
-        package = None
-        with contextlib.suppress(Exception):
-            package = deferred.resolved(f.__globals__.get(name))
+        package = lazy_imports.if_loaded(f.__globals__.get(name))
         if isinstance(package, types.ModuleType) and hasattr(package, "__path__"):
             prefix = package.__name__ + "."
             for module in list(sys.modules):

@@ -21,7 +21,7 @@ from typing import Any, Callable, Optional
 
 import cloudpickle
 
-from . import classes, deferred, imported, standard, type_parameters, unpickling, usage
+from . import classes, deferred, imported, lazy_imports, standard, type_parameters, unpickling, usage
 from .pickler_state import PicklerState, ResourceReducer
 from .split_pickles import Call as Call
 from .unpickling import INTRINSIC, MAIN, received
@@ -183,7 +183,8 @@ class Packer(cloudpickle.Pickler, PicklerState):  # type: ignore[misc]
         }
         if parameters := getattr(f, "__type_params__", ()):
             attributes["__type_params__"] = parameters
-        state = attributes, [_contents(cell) for cell in cells], usage.submodules(f)
+        pending = lazy_imports.pending_submodules(f.__globals__, usage.of(f.__code__).globals)
+        state = attributes, [_contents(cell) for cell in cells], usage.submodules(f), *pending
         return unpickling.function, (f.__code__, home, f.__name__, cells), state, None, None, unpickling.fill
 
 

@@ -16,7 +16,8 @@ from typing import Any, Callable, NamedTuple
 
 import cloudpickle
 
-from .._pickling import deferred, type_parameters, usage
+from .._pickling import deferred, lazy_imports, type_parameters, usage
+from .._pickling.split_pickles import Call
 from .accumulators import Accumulator
 from .broadcast import Broadcast
 
@@ -105,12 +106,14 @@ class _Pickler(cloudpickle.Pickler):  # type: ignore[misc]
 
     def reducer_override(self, obj: Any) -> Any:
         kind = type(obj)
+        if kind is lazy_imports.TYPE:
+            package = lazy_imports.statement_of(obj).package
+            self._needs.modules.add(package)
+            self._needs.varies |= package not in _PURE
         if (reduced := deferred.reduce(obj)) is not NotImplemented:
             return reduced
         if (reduced := type_parameters.reduce(obj)) is not NotImplemented:
             return reduced
-        if kind is types.FunctionType and deferred.LAZY_IMPORT and obj.__module__ == "__main__":
-            deferred.bind_imports(usage.of(obj.__code__).paths)
         if kind is types.CodeType:
             if obj.co_filename.startswith(_PACKAGE):
                 obj = obj.replace(co_filename="meshnode/spark/" + os.path.basename(obj.co_filename))
@@ -134,7 +137,21 @@ class _Pickler(cloudpickle.Pickler):  # type: ignore[misc]
         elif isinstance(obj, type):
             _sent_classes.add(obj)
             return deferred.with_annotations(obj, super().reducer_override(obj))
+        elif kind is types.FunctionType and lazy_imports.TYPE is not None:
+            return self._reduce_with_lazy_imports(obj)
         return super().reducer_override(obj)
+
+    def _reduce_with_lazy_imports(self, function: types.FunctionType) -> Any:
+        """Adds a function's pending submodules to the loaded ones, which cloudpickle lists only to have them loaded."""
+        names = usage.of(function.__code__).globals
+        lazy_imports.bind_loaded(function.__globals__, names)
+        reduced = super().reducer_override(function)
+        if reduced is NotImplemented:  # it is pickled by name
+            return reduced
+        _, slots = reduced[2]
+        for module in lazy_imports.pending_submodules(function.__globals__, names):
+            slots["_cloudpickle_submodules"].append(Call(lazy_imports.declare, module))
+        return reduced
 
 
 class _Unpickler(pickle.Unpickler):
