@@ -23,6 +23,7 @@ if TYPE_CHECKING:
         ProcessError as ProcessError,
         TimeoutError as TimeoutError,
         active_children as active_children,
+        allow_connection_pickling as allow_connection_pickling,
         current_process as current_process,
         freeze_support as freeze_support,
         get_all_start_methods as get_all_start_methods,
@@ -30,6 +31,7 @@ if TYPE_CHECKING:
         get_start_method as get_start_method,
         log_to_stderr as log_to_stderr,
         parent_process as parent_process,
+        set_forkserver_preload as set_forkserver_preload,
         set_start_method as set_start_method,
     )
 
@@ -90,9 +92,9 @@ _EXPORTS = {
     ".sharedctypes": "Array RawArray RawValue Value",
     ".synchronize": "Barrier BoundedSemaphore Condition Event Lock RLock Semaphore",
     "multiprocessing": (
-        "AuthenticationError BufferTooShort ProcessError TimeoutError active_children "
+        "AuthenticationError BufferTooShort ProcessError TimeoutError active_children allow_connection_pickling "
         "current_process freeze_support get_all_start_methods get_logger get_start_method "
-        "log_to_stderr parent_process set_start_method"
+        "log_to_stderr parent_process set_forkserver_preload set_start_method"
     ),
 }
 _HOMES = {name: module for module, names in _EXPORTS.items() for name in names.split()}

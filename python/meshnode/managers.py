@@ -10,6 +10,7 @@ import array
 import copy
 import functools
 import pickle
+import sys
 import types
 import weakref
 from collections.abc import Iterable, Iterator
@@ -136,10 +137,13 @@ class ArrayProxy(_Container):
 class ListProxy(_Container):
     """A managed list."""
 
+    def __reversed__(self) -> Iterator[Any]:
+        yield from reversed(self._getvalue())
+
 
 @_forwarding(
     "__len__ __getitem__ __setitem__ __delitem__ __contains__ __or__ __ror__ "
-    "clear copy get items keys pop popitem setdefault update values",
+    "clear copy fromkeys get items keys pop popitem setdefault update values",
     in_place="__ior__",
 )
 class DictProxy(_Container):
@@ -153,7 +157,8 @@ class DictProxy(_Container):
 
 
 @_forwarding(
-    "__len__ __contains__ __and__ __or__ __sub__ __xor__ __le__ __lt__ __ge__ __gt__ add clear copy difference "
+    "__len__ __contains__ __and__ __or__ __sub__ __xor__ __rand__ __ror__ __rsub__ __rxor__ "
+    "__le__ __lt__ __ge__ __gt__ add clear copy difference "
     "difference_update discard intersection intersection_update isdisjoint issubset issuperset pop remove "
     "symmetric_difference symmetric_difference_update union update",
     in_place="__iand__ __ior__ __isub__ __ixor__",
@@ -217,10 +222,23 @@ class _BoundedSemaphore(_ThreadingStyle, synchronize.BoundedSemaphore):
     pass
 
 
+class _Queue(queues.JoinableQueue):
+    """A manager's queue is a queue.Queue, which can be shut down since Python 3.13."""
+
+    def shutdown(self, immediate: bool = False) -> None:
+        """Makes put raise queue.ShutDown, and get too once the queue is empty. immediate discards the items."""
+        if sys.version_info < (3, 13):
+            raise NotImplementedError("shutting down a queue needs Python 3.13")
+        self._ref.call("shutdown", immediate)
+
+    def _add(self, item: bytes, timeout: float | None) -> None:
+        self._ref.call("put", item, timeout=timeout)  # even without a size limit, the host may refuse it
+
+
 class SyncManager:
     """Creates objects that processes on any machines can share."""
 
-    Queue = JoinableQueue = queues.JoinableQueue
+    Queue = JoinableQueue = _Queue
     Lock, RLock, Semaphore, BoundedSemaphore = _Lock, _RLock, _Semaphore, _BoundedSemaphore
     Event, Condition, Barrier = synchronize.Event, synchronize.Condition, synchronize.Barrier
 

@@ -9,8 +9,9 @@ from __future__ import annotations
 import collections
 import contextlib
 import pickle
+import queue
+import sys
 import types
-from queue import Empty, Full
 from typing import Any
 
 from ._pickling import messages
@@ -25,11 +26,13 @@ class _Items(Hosted):
         self._maxsize = maxsize
         self._items: collections.deque[bytes] = collections.deque()
         self._unfinished = 0
+        self._is_shut_down = False
         # Items on their way to a reader that had been waiting, by its name and request number. Its
         # machine may have failed during the wait, so they are kept until it confirms them.
         self._unconfirmed: dict[tuple[str, int], bytes] = {}
 
     def do_put(self, request: Request, item: bytes) -> Any:
+        self._check_open()
         if 0 < self._maxsize <= len(self._items):
             return WAIT
         self._items.append(item)
@@ -39,6 +42,7 @@ class _Items(Hosted):
     def do_get(self, request: Request) -> Any:
         """Returns the next item, and the number with which the reader must confirm it, or 0."""
         if not self._items:
+            self._check_open()
             request.state = WAIT
             return WAIT
         item = self._items.popleft()
@@ -69,6 +73,16 @@ class _Items(Hosted):
     def do_join(self, request: Request) -> Any:
         return WAIT if self._unfinished else None
 
+    def do_shutdown(self, request: Request, immediate: bool) -> None:
+        self._is_shut_down = True
+        if immediate:
+            self._unfinished = max(0, self._unfinished - len(self._items))
+            self._items.clear()
+
+    def _check_open(self) -> None:
+        if sys.version_info >= (3, 13) and self._is_shut_down:
+            raise queue.ShutDown
+
 
 class Queue:
     """multiprocessing.Queue for processes on any machines.
@@ -97,13 +111,10 @@ class Queue:
         """
         self._check()
         item = messages.dumps(obj)
-        if self._maxsize <= 0:
-            self._ref.post("put", item)
-            return
         try:
-            self._ref.call("put", item, timeout=timeout if block else 0)
+            self._add(item, timeout if block else 0)
         except ExpiredError:
-            raise Full from None
+            raise queue.Full from None
 
     def get(self, block: bool = True, timeout: float | None = None) -> Any:
         """Removes and returns the oldest item.
@@ -115,7 +126,7 @@ class Queue:
         try:
             reply = self._ref.call("get", timeout=timeout if block else 0, undo=self._restore)
         except ExpiredError:
-            raise Empty from None
+            raise queue.Empty from None
         return pickle.loads(self._accept(reply))
 
     def put_nowait(self, obj: Any) -> None:
@@ -150,6 +161,12 @@ class Queue:
 
     def cancel_join_thread(self) -> None:
         """Does nothing, since put does not buffer items."""
+
+    def _add(self, item: bytes, timeout: float | None) -> None:
+        if self._maxsize <= 0:
+            self._ref.post("put", item)
+        else:
+            self._ref.call("put", item, timeout=timeout)
 
     def _accept(self, reply: tuple[bytes, int]) -> bytes:
         """Returns the item in a reply to get, and confirms it if the host asks for that."""

@@ -236,6 +236,10 @@ class Condition:
         """Frees the lock."""
         self._lock.release()
 
+    def locked(self) -> bool:
+        """Reports whether any thread holds the lock."""
+        return self._lock.locked()
+
     def wait(self, timeout: float | None = None) -> bool:
         """Frees the lock until it is notified, and takes it again. It returns False if timeout seconds pass first."""
         self._check_owned("must acquire() condition before using wait()")

@@ -267,6 +267,45 @@ class TestQueue(PoolTest):
 
 
 class TestManager(PoolTest):
+    def test_proxies_have_the_standard_methods(self) -> None:
+        kinds = ("list", "dict", "set", "Queue", "Lock", "RLock", "Semaphore", "Event", "Condition")
+        with multiprocessing.Manager() as standard, meshnode.Manager() as ours:
+            for kind in (kind for kind in kinds if hasattr(standard, kind)):
+                with self.subTest(kind):
+                    exposed = getattr(standard, kind)()._exposed_
+                    self.assertEqual(set(exposed) - set(dir(getattr(ours, kind)())), set())
+
+    def test_reflected_and_class_methods(self) -> None:
+        with meshnode.Manager() as manager:
+            self.assertEqual(manager.dict().fromkeys("ab", 0), {"a": 0, "b": 0})
+            self.assertEqual(list(reversed(manager.list([1, 2]))), [2, 1])
+            self.assertEqual({1, 2} - manager.set([2]), {1})
+
+    def test_queue_is_shut_down(self) -> None:
+        if sys.version_info < (3, 13):
+            self.skipTest("queue.ShutDown is new in Python 3.13")
+        with meshnode.Manager() as manager, Pool(1) as pool:
+            empty, filled = manager.Queue(), manager.Queue()
+            waiting = pool.apply_async(empty.get)
+            empty.shutdown()
+            self.assertRaises(queue.ShutDown, waiting.get, LIMIT)
+
+            for item in "abc":
+                filled.put(item)
+            filled.shutdown()
+            self.assertRaises(queue.ShutDown, pool.apply, filled.put, ("d",))
+            self.assertEqual(filled.get(), "a")
+            filled.task_done()
+            filled.shutdown(immediate=True)
+            self.assertRaises(queue.ShutDown, filled.get_nowait)
+            filled.join()
+
+    def test_context_accepts_a_preload(self) -> None:
+        context = meshnode.get_context("forkserver")
+        context.set_forkserver_preload(["__main__"])
+        with context.Pool(1) as pool:
+            self.assertEqual(pool.apply(tasks.square, (3,)), 9)
+
     def test_proxies_of_a_standard_manager(self) -> None:
         with multiprocessing.Manager() as manager, Pool(2) as pool:
             notes, letters, lock = manager.dict(), manager.Queue(), manager.Lock()
