@@ -370,7 +370,8 @@ class TestRefusals(unittest.TestCase):
         self.addCleanup(node.close)
         patched = mock.patch("meshnode._caller.program.command", lambda *options: "exec python3 worker.pyz 3.1")
         with mock.patch.dict(os.environ, MESHNODE_DIR=node.folder), patched:
-            with self.assertRaisesRegex(meshnode.MeshError, "install python3.1 there"), Pool(1) as pool:
+            remedies = r"install uv .* run the program on Python 3\.\d+, or install python3\.1 there"
+            with self.assertRaisesRegex(meshnode.MeshError, remedies), Pool(1) as pool:
                 pool.apply(tasks.square, (1,))
 
 

@@ -40,7 +40,8 @@ _COMMAND = """(
 {launch}
 )
 status=$?
-if [ $status = 69 ]; then echo "reporter:unavailable:it has no Python {version}: install python{version} there" >&2; fi
+remedy="install uv on the submitting machine, which can then send one, or install python{version} there"
+if [ $status = 69 ]; then echo "reporter:unavailable:it has no Python {version}: $remedy" >&2; fi
 exit $status"""
 
 

@@ -18,9 +18,11 @@ if found != wanted:
     if other and subprocess.call([other, "-V"], stdin=null, stdout=null, stderr=null) == 0:
         os.environ["MESHNODE_WORKER"] = "1"  # prevents a loop if that interpreter is mislabeled
         os.execv(other, [other, *sys.argv])
-    problem = "the program runs on Python {}, and {} has {}: install python{} there".format(
-        wanted, os.environ.get("MESHNODE_NODE", "this node"), found, wanted
-    )
+    remedy = "run the program on Python %s, or install python%s there" % (found, wanted)
+    if "MESHNODE_UV" not in os.environ:
+        remedy = "install uv on the program's machine, so that pools and jobs can send their Python; or " + remedy
+    node = os.environ.get("MESHNODE_NODE", "this node")
+    problem = "the program runs on Python %s, and %s has %s: %s" % (wanted, node, found, remedy)
 # Most workers spare themselves the import. See Offer and MANIFEST in interpreters.
 fitting = ('["",', '["%s",' % sys.base_prefix)
 replaceable = problem or not os.environ.get("MESHNODE_PYTHON", fitting[0]).startswith(fitting)

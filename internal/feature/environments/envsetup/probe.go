@@ -39,7 +39,9 @@ except ImportError: sys.exit(3)" >/dev/null 2>&1 </dev/null
     esac
 done
 cat >/dev/null 2>&1
-printf '{"problem": "%s"}\n' "$problem: install python$version there${MESHNODE_IMAGE:+, in the image}"
+remedy="install uv on the submitting machine, which can then send one, or install python$version there"
+[ -z "$MESHNODE_IMAGE" ] || remedy="install python$version there, in the image"
+printf '{"problem": "%s"}\n' "$problem: $remedy"
 `
 
 // answers remembers what probes have found. The zero value is empty, and it is safe for concurrent use.
