@@ -266,6 +266,8 @@ class TestTags(unittest.TestCase):
             "cp313-cp313-manylinux_2_28_x86_64.manylinux2014_x86_64": [linux, old],
             "cp313-cp313t-manylinux1_x86_64": [threaded],
             "cp39-abi3-manylinux_2_5_x86_64 cp39-abi3-manylinux2014_aarch64": [linux, old, arm],
+            "cp313-abi3t-manylinux_2_28_x86_64": [threaded],
+            "cp313-abi3.abi3t-manylinux_2_28_x86_64": [linux, threaded],
             "py3-none-musllinux_1_2_x86_64": [musl],
             "cp313-cp313-linux_x86_64": [linux],
             "cp313-cp313-macosx_10_9_universal2": [mac],
@@ -282,7 +284,8 @@ class TestTags(unittest.TestCase):
             "musllinux_1_2",
             "macosx_11_0",
         ]
-        others = itertools.product((here.abi, "abi3", "none", "cp27mu"), systems, ("x86_64", "aarch64", "s390x"))
+        abis = here.abi, "abi3", "abi3t", "none", "cp27mu"
+        others = itertools.product(abis, systems, ("x86_64", "aarch64", "s390x"))
         for tag in accepted | {f"{here.interpreter}-{abi}-{system}_{arch}" for abi, system, arch in others}:
             with self.subTest(tag):
                 self.assertEqual(wheel_tags.supports(here, here, [tag]), tag in accepted)

@@ -74,6 +74,10 @@ class TestCommands(unittest.TestCase):
         (self.home / "train.py").write_text("import helper; print(helper.version)")
         self.assertEqual(self.run_command("submit", "--wait", "--python-env", "active", "train.py")[0], "5\n")
 
+    def test_python_starts_quietly(self) -> None:
+        output, _ = self.run_command("each", "--python-env", "active", "python -c 'print({})' 2>&1", ":::", "1")
+        self.assertEqual(output, "1\n")
+
     def test_active_environment(self) -> None:
         files = {"app/__init__.py": "version = '1.0'\ndef main(): print('tool', *__import__('sys').argv[1:])"}
         install(self.site, "app", files=files, metadata={"entry_points.txt": "[console_scripts]\ntool = app:main\n"})

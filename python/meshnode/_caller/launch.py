@@ -15,6 +15,7 @@ from collections.abc import Mapping
 
 from .._files.contents import Archive
 from .._packages import interpreters
+from .._packages.environments import PROGRAMS
 from .._packages.interpreters import VERSION, Offer
 from .._system import machine
 
@@ -90,7 +91,7 @@ def command(overrides: Mapping[str, str], python: Offer | None = None, alone: Ar
     lines.append(f'command -v "$own" >/dev/null 2>&1 && exec "$own" {arguments}')
     # pyenv has a command for each installed version, which fails unless that version is selected.
     works = '"$p" -V >/dev/null 2>&1 </dev/null'
-    lines.append(f'for p in python{VERSION} python3 python; do {works} && exec "$p" {arguments}; done')
+    lines.append(f'for p in {" ".join(PROGRAMS)}; do {works} && exec "$p" {arguments}; done')
     if python is not None:
         lines += _bootstrap(python, alone or next(iter(python.archives()), None), arguments)
     lines.append('echo "no Python is installed on $MESHNODE_NODE" >&2; exit 69')

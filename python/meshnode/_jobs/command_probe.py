@@ -47,6 +47,7 @@ def main(
         "sites": [entry for entry in sys.path if entry.endswith("-packages")],
         "omit": omit,
         "foreign": foreign,
+        "free_threaded": wheel_tags.FREE_THREADED,
     }
     sys.stdout.write("\n" + json.dumps(answer))
 

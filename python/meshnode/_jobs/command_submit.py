@@ -66,13 +66,14 @@ def main(directory: Path, argument: str) -> None:
     _write_list(directory / "interpreter", interpreter.locations() if interpreter else {})
 
     dropped = {name: installed[name].version for name in sorted(build.dropped)}
+    program = _probe([d for d, _ in sent], dropped, python)
     has_prefix = not source and (in_conda or sys.prefix != sys.base_prefix)
     fields = {
         "prefix": sys.prefix if has_prefix else "",
         "sites": [site for added in in_project.values() for site in added],
         "texts": _generated(sent, site),
-        "probe": {"version": VERSION, "program": _probe([d for d, _ in sent], dropped, python)},
-        "candidates": [f"python{VERSION}", "python3", "python", os.path.realpath(sys.executable)],
+        "probe": {"version": VERSION, "free_threaded": wheel_tags.FREE_THREADED, "program": program},
+        "candidates": [*environments.PROGRAMS, os.path.realpath(sys.executable)],
         "platform": build.required_labels(),
         "interpreter_platform": build.labels() if build.interpreter else [],
         **tree._replace(covered=[*tree.covered, *replaced])._asdict(),
@@ -156,7 +157,10 @@ def _arrange(sent: list[Sent], site: str, build: builds.Build) -> tuple[dict[str
 
 def _generated(sent: list[Sent], site: str) -> dict[str, str]:
     """Returns the text of each file that an installer would have written."""
-    texts = {f"_meshnode/{command_tree.SITES_FILE}": command_tree.SITES_HOOK}  # no distribution has that name
+    hook = command_tree.SITES_HOOK
+    if sent and site == command_tree.BESIDE_CONDA:  # Python 3.15 complains of a directory that does not exist
+        hook += f"../../../{site}\n"
+    texts = {f"_meshnode/{command_tree.SITES_FILE}": hook}  # no distribution has that name
     for d, files in sent:
         texts[f"{d.name}/{site}/{os.path.basename(d.info)}/RECORD"] = distributions.record_of(files)
         if site == command_tree.SITE:  # a conda environment has its own scripts

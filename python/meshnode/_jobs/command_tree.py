@@ -14,24 +14,21 @@ from typing import NamedTuple
 
 from .._packages import distributions, environments
 from .._packages.distributions import EDITABLE, WHEEL, Distribution
-from .._packages.interpreters import VERSION
 from .._system.output import first_few, report
 
-SITE = f"lib/python{VERSION}/site-packages"
+SITE = f"lib/{environments.PYTHON}/site-packages"
 # Has the distributions that a conda environment uses without containing them. They come after its own.
 BESIDE_CONDA = "lib/meshnode/site-packages"
 
 # The directories in MESHNODE_SITES join sys.path, without a change to the cached environment.
 SITES_FILE = f"{SITE}/zz-meshnode.pth"
-SITES_HOOK = f"""import os, sys; sys.path.extend(filter(None, os.environ.get('MESHNODE_SITES', '').split(':')))
-../../../{BESIDE_CONDA}
-"""
+SITES_HOOK = "import os, sys; sys.path.extend(filter(None, os.environ.get('MESHNODE_SITES', '').split(':')))\n"
 
 # What a wheel installs beside its modules.
 _DATA = ("bin", "etc", "include", "libexec", "share")
 
 # What a node creates itself for a virtual environment.
-_OWN = ("pyvenv.cfg", "lib64", "bin/python", "bin/python3", f"bin/python{VERSION}", "bin/\U0001d70bthon")
+_OWN = ("pyvenv.cfg", "lib64", "bin/\U0001d70bthon", *(f"bin/{name}" for name in environments.PROGRAMS))
 
 
 class Selection(NamedTuple):

@@ -13,7 +13,12 @@ import sys
 from collections.abc import Container
 
 from .._files.contents import BYTECODE
-from . import distributions
+from . import distributions, wheel_tags
+
+# The name of this Python's program, and of its directory in lib, such as python3.14 or python3.14t.
+PYTHON = "python%d.%d" % sys.version_info[:2] + ("t" if wheel_tags.FREE_THREADED else "")
+# The names of the interpreter in an environment, the most specific first.
+PROGRAMS = tuple(dict.fromkeys([PYTHON, PYTHON.removesuffix("t"), "python3", "python"]))
 
 # Both sh and Python can read this script, which works whatever its path contains.
 _SCRIPT = """#!/bin/sh
@@ -39,15 +44,14 @@ class Environment:
     """
 
     def __init__(self, prefix: str, interpreter: str, sites: list[str]) -> None:
-        version = "python%d.%d" % sys.version_info[:2]
         self.prefix = prefix
-        self.site = os.path.join(prefix, "lib", version, "site-packages")
+        self.site = os.path.join(prefix, "lib", PYTHON, "site-packages")
         self.scripts = os.path.join(prefix, "bin")
         os.makedirs(self.site, exist_ok=True)  # a job's interpreter may have crashed
         os.makedirs(self.scripts, exist_ok=True)
         with contextlib.suppress(FileExistsError):
             os.symlink("lib", os.path.join(prefix, "lib64"))
-            for name in ("python", "python3", version):
+            for name in PROGRAMS:
                 os.symlink(interpreter, os.path.join(self.scripts, name))
         settings = f"home = {os.path.dirname(interpreter)}\ninclude-system-site-packages = false\n"
         write(os.path.join(prefix, "pyvenv.cfg"), settings)

@@ -17,7 +17,7 @@ from .._files import contents
 from .._files.contents import Archive, FileSet
 from .._system.machine import writable_cache
 from .._system.streams import replace_file
-from . import wheel_tags
+from . import environments, wheel_tags
 
 VERSION = "%d.%d" % sys.version_info[:2]
 EXECUTABLE = f"bin/python{VERSION}"
@@ -30,7 +30,7 @@ MANIFEST = ".meshnode-links"
 VARIABLE = "MESHNODE_PYTHON"
 
 # No program needs these files, nor those of the conda packages that manage environments or serve notebooks.
-_UNNEEDED = re.compile(r"share/(man|doc|info|gtk-doc|jupyter)/|(.*/)?__pycache__/|lib/python[\d.]+/(test|idlelib)/")
+_UNNEEDED = re.compile(r"share/(man|doc|info|gtk-doc|jupyter)/|(.*/)?__pycache__/|lib/python[\d.]+t?/(test|idlelib)/")
 _TOOLS = re.compile(r"(conda|mamba|libmamba|anaconda|jupyterlab|notebook|spyder).*")
 # Only a compiler needs these. Python's own headers always travel, because Triton compiles against them at run time.
 _FOR_COMPILERS = re.compile(r"include/(?!python\d)|.*\.a$")
@@ -124,7 +124,8 @@ def _standalone(root: str) -> Installation:
     paths = [
         os.path.relpath(f"{parent}/{name}", root) for parent, directories, files in walk for name in directories + files
     ]
-    needed = (path for path in [EXECUTABLE, *paths] if "/site-packages/" not in path and not _FOR_COMPILERS.match(path))
+    paths += [EXECUTABLE, f"bin/{environments.PYTHON}"]  # in a free-threaded build, the first is a link to the second
+    needed = (path for path in paths if "/site-packages/" not in path and not _FOR_COMPILERS.match(path))
     return _list(f"Python {VERSION}", root, needed, "")
 
 

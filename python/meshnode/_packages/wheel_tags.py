@@ -20,6 +20,9 @@ _LEGACY = {"manylinux1": "manylinux_2_5", "manylinux2010": "manylinux_2_12", "ma
 _32_BIT = {"x86_64": "i686", "aarch64": "armv7l", "armv8l": "armv7l"}
 _FAMILIES = {"manylinux": "glibc", "musllinux": "musl", "macosx": "macOS"}
 
+# Whether this Python is a build without the global interpreter lock.
+FREE_THREADED = "t" in sys.abiflags
+
 
 class Platform(NamedTuple):
     """What an interpreter offers to compiled code."""
@@ -91,8 +94,9 @@ def supports(worker: Platform, caller: Platform, tags: Iterable[str]) -> bool:
 
 def _runs(worker: Platform, python: str, abi: str) -> bool:
     # The worker has the caller's minor version, so the installer has checked the minimum version.
-    if abi == "abi3":
-        return worker.abi.startswith("cp") and not worker.abi.endswith("t")
+    if abi in ("abi3", "abi3t"):
+        stable = "abi3t" if "t" in worker.abi else "abi3"  # see PEP 803
+        return worker.abi.startswith("cp") and abi == stable
     return abi in ("none", worker.abi) and (python.startswith("py") or python == worker.interpreter)
 
 

@@ -66,6 +66,7 @@ func InterpreterRecipe(t envspec.Tree) Recipe {
 func VirtualRecipe(v *envspec.Virtual, interpreter envspec.Answer) Recipe {
 	const sitesFile = "zz-node.pth"
 	name := "python" + v.Probe.Version
+	library := withABI(name, v.Probe.FreeThreaded)
 	sites := ""
 	for _, site := range interpreter.Sites {
 		// A task may see this very environment at the path of the interpreter's own.
@@ -79,11 +80,26 @@ func VirtualRecipe(v *envspec.Virtual, interpreter envspec.Answer) Recipe {
 		Texts: map[string]string{
 			"pyvenv.cfg": "home = " + path.Dir(interpreter.Executable) + "\ninclude-system-site-packages = false\n",
 
-			path.Join("lib", name, "site-packages", sitesFile): sites,
+			path.Join("lib", library, "site-packages", sitesFile): sites,
 		},
 	}
-	for _, program := range []string{"python", "python3", name} {
+	programs := []string{"python", "python3", name}
+	if v.Probe.FreeThreaded {
+		programs = append(programs, library)
+	}
+	for _, program := range programs {
 		r.Links = append(r.Links, relocate.Link{Target: interpreter.Executable, Name: "bin/" + program})
 	}
+	if searched := withABI(name, interpreter.FreeThreaded); searched != library {
+		r.Links = append(r.Links, relocate.Link{Target: library, Name: "lib/" + searched})
+	}
 	return r
+}
+
+// withABI turns a name such as python3.14 into python3.14t for a free-threaded Python.
+func withABI(name string, freeThreaded bool) string {
+	if freeThreaded {
+		return name + "t"
+	}
+	return name
 }

@@ -272,6 +272,31 @@ func TestVirtualEnvironment(t *testing.T) {
 	}
 }
 
+// A node may have only the other build of the submitter's version of Python.
+func TestEitherBuildFindsThePackages(t *testing.T) {
+	libraries := map[bool]string{false: "lib/python3.14", true: "lib/python3.14t"}
+	for submitter, written := range libraries {
+		for node, searched := range libraries {
+			w := newWorker(t)
+			v := &envspec.Virtual{Probe: envspec.Probe{Version: "3.14", FreeThreaded: submitter}, Tree: envspec.Tree{
+				Packages:     w.set(map[string]string{"app/" + written + "/site-packages/app.py": "x"}),
+				Installation: w.set(map[string]string{relocate.ManifestName: "/old\n", "bin/script": "#!/old/bin/python3.14t\n"}),
+			}}
+			tree, err := w.try("", VirtualRecipe(v, envspec.Answer{Executable: "/opt/python", FreeThreaded: node}))
+			must(t, err)
+			for _, name := range []string{"app.py", "zz-node.pth", "00-meshnode.pth"} {
+				if _, err := os.Stat(filepath.Join(tree.Dir, searched, "site-packages", name)); err != nil {
+					t.Errorf("with the packages in %s: %v", written, err)
+				}
+			}
+			if got, want := filesIn(tree.Dir)["bin/script"], "#!"+tree.Dir+"/bin/python\n"; got != want {
+				t.Errorf("the script has %q, want %q", got, want)
+			}
+			tree.Close()
+		}
+	}
+}
+
 func TestLinksStayInside(t *testing.T) {
 	w, outside := newWorker(t), t.TempDir()
 	for _, links := range []string{"../../x\nbin/x\n", "/etc\nbin/x\n", "x\n../x\n", "x\nbin/python/x\n"} {

@@ -74,6 +74,8 @@ type Interpreter struct {
 // Probe asks an interpreter whether it suits a job.
 type Probe struct {
 	Version string `json:"version"` // such as 3.12
+	// FreeThreaded says that the submitter's Python is such a build, which has its packages in lib/python3.14t.
+	FreeThreaded bool `json:"free_threaded,omitempty"`
 	// Program is Python source that prints an Answer. Its argument is "sent" for an interpreter that has
 	// come with the job.
 	Program string `json:"program"`
@@ -86,6 +88,8 @@ type Answer struct {
 	Sites      []string `json:"sites"`   // the directories of its own packages
 	Omit       []string `json:"omit"`    // the distributions that it cannot run, and has at the same versions
 	Foreign    bool     `json:"foreign"` // it cannot run the submitter's native programs
+
+	FreeThreaded bool `json:"free_threaded"` // see Probe
 }
 
 var (

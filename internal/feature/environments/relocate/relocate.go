@@ -71,7 +71,7 @@ type Move struct {
 	buffer []byte
 }
 
-var pythonScript = regexp.MustCompile(`^(#!/\S*/python[\d.]*)\s`)
+var pythonScript = regexp.MustCompile(`^(#!/\S*/python[\d.]*t?)\s`)
 
 // Rewrite replaces a file with a new one if it must change, and never writes to the old one. If python is set, a
 // script that names any Python by its path gets that one.
