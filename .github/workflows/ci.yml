@@ -21,15 +21,15 @@ jobs:
       matrix: # one machine each
         part: [lint, test, e2e, simulate, drawn, python, demo]
     steps:
-      - uses: actions/checkout@v4
-      - uses: actions/setup-go@v5
+      - uses: actions/checkout@v7
+      - uses: actions/setup-go@v7
         with:
           go-version: "1.27"
           check-latest: true
-      - uses: actions/setup-node@v4
+      - uses: actions/setup-node@v7
         with:
           node-version: "26"
-      - uses: actions/setup-python@v5
+      - uses: actions/setup-python@v7
         with:
           # The last is python3. The first wrote the Python jobs in node/testdata.
           python-version: |
