@@ -16,8 +16,6 @@ type Level int
 const (
 	// LevelAttempts is the lowest Manifest.Level whose job delays attempts and blames nodes.
 	LevelAttempts Level = 2
-	// LevelCalls is that of the nodes that run durable calls, read a CallHeader and obey Stage.Generates.
-	LevelCalls Level = 2
 
 	// CurrentLevel is that of this release. Every member has at least level 3, which is that of 0.6.0.
 	CurrentLevel Level = 3

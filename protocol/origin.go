@@ -39,7 +39,7 @@ type Holding struct {
 	Needs Needs   `cbor:"2,keyasint"`
 }
 
-// CallHeader precedes a call to a Go function on a node of LevelCalls.
+// CallHeader precedes a call to a Go function.
 type CallHeader struct {
 	Failed int       `cbor:"1,keyasint,omitempty"` // the earlier attempts of the call's items
 	Origin Origin    `cbor:"2,keyasint,omitzero"`

@@ -13,7 +13,7 @@ import (
 // MaxCall limits the payload of one pool call or its reply.
 const MaxCall = 64 << 20
 
-// MaxReply limits the reply of a Go function to a caller of LevelCalls, which gets it in several parts.
+// MaxReply limits the reply of a Go function, which is sent in several parts.
 const MaxReply int64 = 4 << 30
 
 // Engage asks a node to start a program that serves pool calls.
@@ -34,7 +34,7 @@ type Engage struct {
 	// Urges means that the caller says which of its waiting workers may stop preemptible scripts. Otherwise all may.
 	Urges bool `cbor:"130,keyasint,omitempty"`
 
-	// Level is that of the caller. Earlier releases send none.
+	// Level is that of the caller. A worker of 0.6.0 needs it to send large replies.
 	Level Level `cbor:"170,keyasint,omitempty"`
 	// Depth is as in Origin. Family is the Session at the top of the calls that wait for these, which may be this one.
 	Depth  int    `cbor:"171,keyasint,omitempty"`

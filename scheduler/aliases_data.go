@@ -141,12 +141,6 @@ const (
 	RepairRoutine  = repair.RepairRoutine
 )
 
-// MayDrop reports whether self may drop its copy of a ranked item, which requires enough of the members that
-// rank before it to have confirmed theirs.
-func MayDrop(key string, copies int, self peer.ID, members, confirmed []peer.ID) bool {
-	return repair.MayDrop(key, copies, self, members, confirmed)
-}
-
 // NewRepair returns a Repair without members or groups.
 func NewRepair(now time.Time, cfg RepairConfig) *Repair { return repair.NewRepair(now, cfg) }
 

@@ -108,9 +108,6 @@ func (trials Trials) Values(of, name string) (values []float64) {
 	return values
 }
 
-// Median returns the median of a figure, or 0 if it is unknown.
-func (trials Trials) Median(of, name string) float64 { return stats.Median(trials.Values(of, name)) }
-
 // Largest returns the largest value of a figure, or 0 if it is unknown.
 func (trials Trials) Largest(of, name string) float64 {
 	return stats.Percentile(trials.Values(of, name), 100)

@@ -10,7 +10,6 @@ import (
 
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/scheduler/internal/lists"
-	"github.com/meshnode/meshnode/scheduler/internal/rendezvous"
 )
 
 // ItemKind says what it means to hold an item.
@@ -317,11 +316,6 @@ func (r *Repair) placements(s Survey, target func(item *Item, holders []peer.ID)
 	}
 	slices.SortStableFunc(out, func(a, b RepairPlacement) int { return cmp.Compare(a.Have, b.Have) })
 	return out
-}
-
-// MayDrop is [rendezvous.Portables.MayDrop] for members that all rank alike.
-func MayDrop(key string, copies int, self peer.ID, members, confirmed []peer.ID) bool {
-	return rendezvous.Portables{}.MayDrop(rendezvous.Rank(key, members), copies, self, confirmed)
 }
 
 // Surplus returns the pinned pieces of a survey that this node may drop; see [MayDrop].

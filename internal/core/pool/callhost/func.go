@@ -40,7 +40,7 @@ func (w *funcWorker) Call(call []byte) ([]byte, error) {
 	}, header.Origin)
 	defer end()
 
-	b := &calls.Batch{Node: w.node, Level: w.engage.Level, MayCut: header.MayCut, Call: body}
+	b := &calls.Batch{Node: w.node, MayCut: header.MayCut, Call: body}
 	var log bytes.Buffer
 	found, err := w.runner.Invoke(calls.WithBatch(ctx, b), name, &log)
 	if w.ctx.Err() != nil {

@@ -17,9 +17,8 @@ import (
 
 // Batch is a call to a typed function.
 type Batch struct {
-	Node   peer.ID        // the node that runs the call
-	Level  protocol.Level // of the caller
-	MayCut bool           // see protocol.CallHeader
+	Node   peer.ID // the node that runs the call
+	MayCut bool    // see protocol.CallHeader
 	Call   []byte
 	Reply  []byte // nil until the function has returned
 }

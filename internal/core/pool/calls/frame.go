@@ -24,12 +24,10 @@ const (
 	KindMessage   frame.Kind = 'M' // a message to or from the worker
 	kindDisengage frame.Kind = 'D' // protocol.Disengaged; the last frame
 
-	// These go only to a caller of protocol.LevelCalls.
 	kindReplyPart frame.Kind = 'Q' // a leading part of the next reply
 	kindWaits     frame.Kind = 'W' // the oldest unanswered call has subtasks
 
-	// kindCancel says that a user has canceled the worker's calls; see cancel.go. An earlier release takes it for a broken
-	// stream, which has the same effect there.
+	// kindCancel says that a user has canceled the worker's calls; see cancel.go.
 	kindCancel frame.Kind = 'X'
 
 	// These have a flag as their body; see preempt.go.

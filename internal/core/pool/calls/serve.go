@@ -338,7 +338,7 @@ func (p *workerServer) runCalls(ctx context.Context, program Program, slot Slot)
 	return !slot.Wanted(), nil
 }
 
-// reply sends a reply. Only a caller of protocol.LevelCalls gets one that needs several frames.
+// reply sends a reply, which may need several frames.
 func (p *workerServer) reply(reply []byte) error {
 	for len(reply) > protocol.MaxCall {
 		if err := p.out.Send(kindReplyPart, reply[:protocol.MaxCall]); err != nil {

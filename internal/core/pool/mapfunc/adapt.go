@@ -143,7 +143,7 @@ func (a adapter[In, Out]) mapBatch(ctx context.Context, b *calls.Batch) error {
 
 	scope.Of(ctx).Tally.Add(next, len(r.failed))
 	r.values = r.values[:next]
-	b.Reply, err = r.encode(b.Level >= protocol.LevelCalls)
+	b.Reply, err = r.encode()
 	return err
 }
 
@@ -227,8 +227,7 @@ func failureLine(f *failure) []byte {
 	return append([]byte{failureMark}, line...)
 }
 
-// blame fails a task because of one item, whose index is negative if the task is not part of a map. Callers of earlier
-// releases parse the text of the panic or the error.
+// blame fails a task because of one item, whose index is negative if the task is not part of a map.
 func blame(ctx context.Context, index int, f *failure, log io.Writer) error {
 	item := ""
 	if index >= 0 {

@@ -199,13 +199,12 @@ func ErrorOf(r protocol.TaskRun) string {
 	return cmp.Or(r.Why, reasonOf(r))
 }
 
-// releasedItemError is the form in which releases before 0.2.0 send a run's failed item: as part of
-// its error. blame still writes it for them.
+// releasedItemError is the form in which releases before 0.2.0 stored a run's failed item: as part of
+// its error.
 var releasedItemError = regexp.MustCompile(
 	`(?s)^(?:map task \d+/\d+: )?(?:returned an error: |(panicked: ))item (\d{1,9}): (.*)$`)
 
-// itemOf returns the item on which a run failed, or nil. The run lacks that field if its worker, or
-// the coordinator that listed it, runs an earlier release.
+// itemOf returns the item on which a run failed, or nil.
 func itemOf(r protocol.TaskRun) *protocol.FailedItem {
 	if r.Item != nil {
 		return r.Item

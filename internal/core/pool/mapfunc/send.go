@@ -3,7 +3,6 @@ package mapfunc
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"reflect"
 	"slices"
@@ -114,15 +113,11 @@ func (s *sending[In, Out]) call(ctx context.Context, p piece, continues bool) {
 	r := s.request
 	r.Body, r.Continues = p.body, continues
 	r.Header.MayCut = p.n > 1 && !s.Whole
-	preferred, used := value.Notations(p.body)
 	first, n := p.first, p.n // so that the reply does not keep the body in memory
 	s.Client.Call(ctx, r, func(reply []byte, err error) {
 		o := Outcome[Out]{Err: err}
 		if err == nil {
 			o = decodeReply[Out](s.Format, reply, n)
-		}
-		if errors.Is(o.Err, errRefused) && used != preferred {
-			o.Err = fmt.Errorf("%w; a node of an earlier release cannot receive these items of type %s", o.Err, reflect.TypeFor[In]())
 		}
 
 		o.First = first

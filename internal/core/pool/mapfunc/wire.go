@@ -17,8 +17,7 @@ import (
 )
 
 // A call holds batchItems from value.Marshal, and its reply batchValues in the first notation of the caller's format. A
-// reply that this would change is itemized instead. An earlier release reads calls in either first notation. It fails on
-// one in the other notation and on an itemized reply, so it never sends or takes a changed value in their place.
+// reply that this would change is itemized instead.
 
 // batchItems are the arguments of a call.
 type batchItems[In any] struct {
@@ -97,9 +96,9 @@ func (r *reply[Out]) fail(index int, f *failure) {
 	}
 }
 
-// encode returns the reply. Without itemize, it leaves out which failures are final if that avoids itemizing.
-func (r *reply[Out]) encode(itemize bool) ([]byte, error) {
-	if len(r.final) == 0 || !itemize {
+// encode returns the reply.
+func (r *reply[Out]) encode() ([]byte, error) {
+	if len(r.final) == 0 {
 		if dense, err := value.Encode(r.format, batchValues[Out]{Values: r.values, Failed: r.failed}); err == nil {
 			return dense, nil
 		}
