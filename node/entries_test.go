@@ -13,7 +13,7 @@ import (
 func (h *bareMember) entry(t *testing.T, key string, at time.Time, signer crypto.PrivKey) protocol.Signed {
 	t.Helper()
 	e := &protocol.Entry{
-		EntryName: protocol.EntryName{Space: protocol.SpaceValues, Key: key}, Value: []byte("hostile"), Stamp: protocol.Stamp{At: at.UnixMicro(), By: h.ID()},
+		Space: protocol.SpaceValues, Key: key, Value: []byte("hostile"), Stamp: protocol.Stamp{At: at.UnixMicro(), By: h.ID()},
 	}
 	signed, err := protocol.SignEntry(e, signer)
 	if err != nil {

@@ -6,6 +6,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"io"
+	"slices"
 	"strings"
 	"testing"
 	"testing/iotest"
@@ -21,8 +22,8 @@ func TestEncodingIsDeterministic(t *testing.T) {
 		for i, k := range keys {
 			a[k] = i
 		}
-		for i := len(keys) - 1; i >= 0; i-- {
-			b[keys[i]] = i
+		for i, key := range slices.Backward(keys) {
+			b[key] = i
 		}
 		if !bytes.Equal(Encode(a), Encode(b)) {
 			t.Fatal("equal maps give different bytes")

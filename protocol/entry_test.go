@@ -12,7 +12,7 @@ import (
 )
 
 func testEntry(by peer.ID) Entry {
-	return Entry{EntryName: EntryName{Space: SpaceValues, Key: "a/b"}, Value: []byte("v"), Stamp: Stamp{At: 7, By: by}, Saw: []Stamp{{At: 6, By: by}}}
+	return Entry{Space: SpaceValues, Key: "a/b", Value: []byte("v"), Stamp: Stamp{At: 7, By: by}, Saw: []Stamp{{At: 6, By: by}}}
 }
 
 func TestEntriesRoundTrip(t *testing.T) {
@@ -78,7 +78,7 @@ func TestEntryCausality(t *testing.T) {
 	_, a := testKey(t, 1)
 	_, b := testKey(t, 2)
 	at := func(at int64, by peer.ID) *Entry {
-		return &Entry{EntryName: EntryName{Space: SpaceValues, Key: "k"}, Stamp: Stamp{At: at, By: by}}
+		return &Entry{Space: SpaceValues, Key: "k", Stamp: Stamp{At: at, By: by}}
 	}
 	first, second, third, beside := at(1, a), at(2, b), at(3, a), at(4, b)
 	second.After(first)

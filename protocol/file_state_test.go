@@ -58,7 +58,7 @@ func TestJoinIsALattice(t *testing.T) {
 }
 
 func fileRecord(at int64, s FileState) Record {
-	e := &Entry{EntryName: EntryName{Space: SpaceFiles, Key: "/f"}, Stamp: Stamp{At: at, By: fileWriter}, File: &s, Deleted: len(s.Versions) == 0}
+	e := &Entry{Space: SpaceFiles, Key: "/f", Stamp: Stamp{At: at, By: fileWriter}, File: &s, Deleted: len(s.Versions) == 0}
 	return Record{Signed{Body: Encode(e)}, e}
 }
 
@@ -121,7 +121,7 @@ func TestLegacyEntries(t *testing.T) {
 	const other = peer.ID("\x00\x02cd")
 	when := time.Date(2026, 1, 2, 3, 4, 5, 678901000, time.UTC)
 	write := func(at int64, by peer.ID, after *Entry, size int64) *Entry {
-		e := &Entry{EntryName: EntryName{Space: SpaceFiles, Key: "/f"}, Stamp: Stamp{At: at, By: by}, Deleted: size == 0}
+		e := &Entry{Space: SpaceFiles, Key: "/f", Stamp: Stamp{At: at, By: by}, Deleted: size == 0}
 		if e.After(after); size > 0 {
 			e.Value = Encode(legacyFile{Kind: "file", Root: NewCID(CodecRaw, nil), Size: size, ModTime: when})
 		}

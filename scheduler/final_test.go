@@ -89,7 +89,7 @@ func checkConvergence(t rapid.TB, m *protocol.Manifest, sides, salt, rounds int,
 			!slices.EqualFunc(results(s.plan), want, slices.Equal) {
 			t.Fatalf("node %d has %d of %d tasks and root %s, want the results of root %s", i, s.plan.Done(), m.Tasks(), s.plan.Root(), winner.plan.Root())
 		}
-		again := (&sim{scenario: scenario{m: m}, job: s.plan.Job, opens: map[string]any{}}).derive(s.plan.Ledger.Everything())
+		again := (&sim{m: m, job: s.plan.Job, opens: map[string]any{}}).derive(s.plan.Ledger.Everything())
 		if !slices.EqualFunc(results(again), want, slices.Equal) {
 			t.Fatalf("node %d derives other results after a restart", i)
 		}

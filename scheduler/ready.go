@@ -103,7 +103,7 @@ func (p *Plan) readyExcept(skipped taskSet, limit int, skip func(protocol.Key) b
 	if p.runs.repeats() {
 		return p.readyRun(skip)
 	}
-	for s := len(p.Manifest.Stages) - 1; s >= 0; s-- {
+	for s := range slices.Backward(p.Manifest.Stages) {
 		if p.blocked(s) {
 			continue
 		}

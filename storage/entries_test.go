@@ -36,7 +36,7 @@ func newWriter(t testing.TB, seed uint64) *writer {
 
 func (w *writer) entry(t testing.TB, space protocol.Space, key, value string, at int64) (protocol.Signed, *protocol.Entry) {
 	t.Helper()
-	e := &protocol.Entry{EntryName: protocol.EntryName{Space: space, Key: key}, Value: []byte(value), Stamp: protocol.Stamp{At: at, By: w.id}}
+	e := &protocol.Entry{Space: space, Key: key, Value: []byte(value), Stamp: protocol.Stamp{At: at, By: w.id}}
 	signed, err := protocol.SignEntry(e, w.key)
 	if err != nil {
 		t.Fatal(err)

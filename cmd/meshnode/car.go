@@ -90,7 +90,7 @@ with SHA2-256, as produced by ipfs add --cid-version=1.`,
 				return err
 			}
 			show := progress.New(os.Stderr, "importing")
-			imported, err := route.ImportCAR.Call(x.ctx, x.node, route.Content{Upload: route.Upload{Body: file, Size: size}}, show.Bytes)
+			imported, err := route.ImportCAR.Call(x.ctx, x.node, route.Content{Body: file, Size: size}, show.Bytes)
 			show.Close()
 			if err != nil || x.json {
 				return x.printJSON(imported, err)

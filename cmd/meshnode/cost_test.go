@@ -14,7 +14,6 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
-	"github.com/meshnode/meshnode/internal/cli/node/config"
 	"github.com/meshnode/meshnode/internal/server/nodeapi"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -56,7 +55,7 @@ func TestCostOfSubmitWait(t *testing.T) {
 		defer server.stop()
 
 		checkBudget(t, m, budget{messages: 29, checks: 8, flushes: 3}, func() {
-			a := &app{Home: config.Home{Connect: server.connect}}
+			a := &app{Connect: server.connect}
 			root := newRoot(a)
 			root.SetArgs([]string{"--dir", dir, "submit", "--wait", "--", "true"})
 			if status := a.execute(t.Context(), root); status != 0 {

@@ -196,7 +196,7 @@ func (s *simulation) Run(ctx context.Context, c play.Command) play.Reply {
 	s.mu.Unlock()
 
 	var stdout strings.Builder
-	a := &app{Home: config.Home{Connect: server.connect}}
+	a := &app{Connect: server.connect}
 	root := newRoot(a)
 	root.SetArgs(append([]string{"--dir", s.Place(c.Node).NodeDir}, c.Args...))
 	root.SetOut(&stdout)

@@ -18,8 +18,8 @@ func TestScheduledRunThatRanTwiceHasTwoRows(t *testing.T) {
 			{Worker: "a", State: api.RunSucceeded, Took: time.Second, Counts: true},
 			{Worker: "b", State: api.RunSucceeded, Took: time.Minute},
 		}},
-		{CommandStatus: api.CommandStatus{Index: 1, State: api.CommandSkipped}},
-		{CommandStatus: api.CommandStatus{Index: 2, State: api.CommandSkipped}},
+		{Index: 1, State: api.CommandSkipped},
+		{Index: 2, State: api.CommandSkipped},
 		{api.CommandStatus{Index: 3, State: api.CommandUnfinished}, []api.JobRun{{Worker: "b", State: api.RunSilent, Took: time.Second}}},
 	}
 	lines := func(runs []scheduledRun) []string {

@@ -32,7 +32,7 @@ func TestStatusShowsRejections(t *testing.T) {
 func TestStatusShowsMissingCopies(t *testing.T) {
 	show := func(short *node.Short) string {
 		var out bytes.Buffer
-		if err := render.Table(&out, fullStatus{Status: node.Status{Name: "a"}, Short: short}.rows()); err != nil {
+		if err := render.Table(&out, fullStatus{Name: "a", Short: short}.rows()); err != nil {
 			t.Fatal(err)
 		}
 		return out.String()

@@ -39,7 +39,7 @@ func script(t testing.TB, name string) subprocess.Program {
 		t.Fatal(err)
 	}
 	files := command.Files{Shipped: []subprocess.File{{Name: name, Path: path}}}
-	return command.Single{Setup: command.Setup{Files: files}, Text: "python3 " + name}
+	return command.Single{Files: files, Text: "python3 " + name}
 }
 
 // TestPrograms checks the Go, C and Python mappers, combiners and reducers against Count.

@@ -73,7 +73,7 @@ func (f *Func[In, Out]) Map(ctx context.Context, n Host, items []In, options ...
 		return nil, err
 	}
 	return mapfunc.Map[In, Out](ctx, core.Of(n).Maps, f.name, items, mapfunc.Options{
-		MapOptions: api.MapOptions{Limit: s.Timeout, Partial: s.partial}, Format: value.Exact, Tries: s.Tries, Require: s.Require,
+		Limit: s.Timeout, Partial: s.partial, Format: value.Exact, Tries: s.Tries, Require: s.Require,
 	})
 }
 

@@ -41,7 +41,7 @@ type settings struct {
 
 // settingsOf checks the common arguments of an operation, and applies its options.
 func settingsOf(n Host, operation use, options []Option) (settings, error) {
-	s := settings{Options: durable.Options{Tries: mapfunc.DefaultTries}}
+	s := settings{Tries: mapfunc.DefaultTries}
 	if n == nil {
 		return s, errNoHost
 	}

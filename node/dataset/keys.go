@@ -130,8 +130,7 @@ func keyCoderOf(t reflect.Type) (coder, error) {
 
 func structKey(t reflect.Type) (coder, error) {
 	var fields []coder
-	for i := range t.NumField() {
-		f := t.Field(i)
+	for f := range t.Fields() {
 		if !f.IsExported() {
 			return coder{}, fmt.Errorf("the field %s of %s is not exported", f.Name, t)
 		}

@@ -330,7 +330,7 @@ func TestListingResumes(t *testing.T) {
 
 func TestIndex(t *testing.T) {
 	newBucket(t) // for its cache directory
-	o := Object{address: "a", Version: Version{Size: 1, tag: "1"}}
+	o := Object{address: "a", Size: 1, tag: "1"}
 	untagged := Object{address: "b"}
 	var first, later Index
 	first.Remember(o, someCID)
@@ -342,7 +342,7 @@ func TestIndex(t *testing.T) {
 		t.Errorf("got %q", got)
 	}
 	for _, other := range []Object{
-		untagged, {address: "b", Version: o.Version}, {address: "a", Version: Version{Size: 2, tag: "1"}}, {address: "a", Version: Version{Size: 1, tag: "2"}},
+		untagged, {address: "b", Version: o.Version}, {address: "a", Size: 2, tag: "1"}, {address: "a", Size: 1, tag: "2"},
 	} {
 		if later.Lookup(other).Defined() {
 			t.Errorf("%+v is known", other)

@@ -175,7 +175,7 @@ func TestForeignDAG(t *testing.T) {
 		t.Errorf("it has %d bytes", size)
 	}
 	fails(t, b.Fetch(t.Context(), big, second, 0, nil), api.ErrForeign)
-	a.published.insert(&dag{Publication: Publication{CID: node, Blocks: 1}, rows: string(node) + "\x00\x00\x00\x26"})
+	a.published.insert(&dag{CID: node, Blocks: 1, rows: string(node) + "\x00\x00\x00\x26"})
 	fails(t, b.Fetch(t.Context(), node, second, 0, nil), api.ErrForeign)
 	if len(second.blocks) > 0 {
 		t.Errorf("%d blocks were kept", len(second.blocks))

@@ -170,7 +170,7 @@ func readDAG(meta Meta, text string, value []byte) (*dag, error) {
 	if rows.Len() != r.Blocks*rowBytes {
 		return nil, fmt.Errorf("%d bytes for %d blocks", rows.Len(), r.Blocks)
 	}
-	return &dag{Publication: Publication{CID: root, Blocks: r.Blocks, Bytes: r.Bytes, At: time.UnixMicro(r.At)}, rows: rows.String()}, nil
+	return &dag{CID: root, Blocks: r.Blocks, Bytes: r.Bytes, At: time.UnixMicro(r.At), rows: rows.String()}, nil
 }
 
 // insert starts serving a DAG.
@@ -210,7 +210,7 @@ func (p *published) list() []Publication {
 
 // walk reads a DAG and lists its blocks.
 func (p *published) walk(ctx context.Context, get storage.Getter, root protocol.CID) (*dag, error) {
-	d, room := &dag{Publication: Publication{CID: root}}, p.remaining()
+	d, room := &dag{CID: root}, p.remaining()
 	var rows []byte
 	err := storage.Walk(ctx, get, root, func(c protocol.CID, data []byte) error {
 		if d.Blocks++; d.Blocks > room {

@@ -46,10 +46,8 @@ func (c *commandLaunch) residentTask(ctx context.Context) (work *resident.Task, 
 	log := redact.NewWriter(logs, c.Secrets())
 	watch := c.host.Children.Watch(c.Launch)
 	work = &resident.Task{
-		Header: resident.Header{
-			Index: c.Work.Task.Index, Tasks: c.Stage.Tasks, Beside: c.SideInputs(), Record: m.Record,
-			Env: c.Env()[len(c.JobEnv()):],
-		},
+		Index: c.Work.Task.Index, Tasks: c.Stage.Tasks, Beside: c.SideInputs(), Record: m.Record,
+		Env:    c.Env()[len(c.JobEnv()):],
 		Inputs: inputs, Reopen: side, Out: c.Out, Log: io.MultiWriter(c.Reports(), log),
 		MaxOutput: m.Limits.Output, Timeout: m.Limits.Timeout, Hosted: watch.Begin,
 		MayKeep: subprocess.CanSuspend && m.Secrets == nil, // a secret must not outlast its job by much

@@ -37,7 +37,7 @@ func (r *rank) openDir() (d *rankDir, err error) {
 	if err := os.MkdirAll(path, 0o700); err != nil {
 		return nil, fmt.Errorf("creating the rank's directory: %w", err)
 	}
-	d = &rankDir{RankDir: command.RankDir{Path: path, Bin: rankenv.Bin(path), Socket: filepath.Join(path, socketName)}}
+	d = &rankDir{Path: path, Bin: rankenv.Bin(path), Socket: filepath.Join(path, socketName)}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.dir = d

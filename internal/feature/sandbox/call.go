@@ -105,8 +105,8 @@ func (c *call) path(i int) (string, error) {
 		if err := c.read(address, chunk); err != nil {
 			return "", err
 		}
-		if end := bytes.IndexByte(chunk, 0); end >= 0 {
-			return string(append(path, chunk[:end]...)), nil
+		if before, _, ok := bytes.Cut(chunk, []byte{0}); ok {
+			return string(append(path, before...)), nil
 		}
 		path, address = append(path, chunk...), address+uint64(len(chunk))
 	}

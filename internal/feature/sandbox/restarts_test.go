@@ -10,7 +10,7 @@ import (
 
 func TestRestartedSendRunsOnce(t *testing.T) {
 	send := func(thread uint32, fd uint64, value int) *call {
-		return &call{notification: notification{thread: thread, number: unix.SYS_SENDMSG, args: [6]uint64{fd}}, value: value}
+		return &call{thread: thread, number: unix.SYS_SENDMSG, args: [6]uint64{fd}, value: value}
 	}
 	r := restarts{}
 	r.expect(send(1, 3, 42))

@@ -34,7 +34,7 @@ func Open(list schema.Lister, inputs []string, comma string) (Table, error) {
 		t.source = flow.ReadParquet(t.source, t.columns, true)
 		return t, err
 	}
-	layout, err := list.CSV(inputs, csvfile.Format{Dialect: csvfile.Dialect{Comma: comma}})
+	layout, err := list.CSV(inputs, csvfile.Format{Comma: comma})
 	if err != nil {
 		return t, err
 	}

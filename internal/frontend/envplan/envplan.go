@@ -96,7 +96,7 @@ type planner struct {
 // Make plans the environments of a job.
 func Make(ctx context.Context, r Request) Plan {
 	s := readScript(r)
-	p := &planner{request: r, script: s, machine: machine{environ: r.Environ, condaRoots: s.condaRoots}}
+	p := &planner{request: r, script: s, environ: r.Environ, condaRoots: s.condaRoots}
 	p.Source, _ = p.find(r.Source, r.Dir) // sending it reports the error
 	p.Extra = slices.Clone(r.Extra)
 	p.Require = r.Require

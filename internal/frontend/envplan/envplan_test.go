@@ -161,7 +161,7 @@ func TestSentProgramsJoinThePath(t *testing.T) {
 
 func TestHomeIsNotSuggestedAsProject(t *testing.T) {
 	for _, samePaths := range []bool{false, true} {
-		p := &planner{request: Request{Dir: "/people/u", SamePaths: samePaths}, machine: machine{environ: []string{"HOME=/people/u"}}}
+		p := &planner{request: Request{Dir: "/people/u", SamePaths: samePaths}, environ: []string{"HOME=/people/u"}}
 		if got := p.withProject("--file /sw"); strings.Contains(got, "--project") || (got == "--file /sw") != samePaths {
 			t.Errorf("with the same paths %t, it suggests %q", samePaths, got)
 		}

@@ -15,7 +15,6 @@ import (
 	"testing"
 
 	"github.com/meshnode/meshnode/api"
-	"github.com/meshnode/meshnode/internal/core/task/ops"
 	"github.com/meshnode/meshnode/internal/frontend/flow"
 	"github.com/meshnode/meshnode/internal/frontend/flow/flowtest"
 	"github.com/meshnode/meshnode/internal/testkit/needs"
@@ -117,7 +116,7 @@ func TestJoinFlagsMatchGNU(t *testing.T) {
 		j := flow.Joining{
 			Name: "j", Partitions: 1 + r.IntN(3), Separator: oneOf(r, "", ",", "\xa7"), How: oneOf(r, "inner", "left", "right", "outer"),
 			Form: oneOf(r, "", "", "0,1.1,2.1,2.2"), Empty: oneOf(r, "", "\xff"),
-			JoinMode: ops.JoinMode{Header: r.IntN(2) == 0, IgnoreCase: r.IntN(2) == 0, Zero: r.IntN(2) == 0},
+			Header: r.IntN(2) == 0, IgnoreCase: r.IntN(2) == 0, Zero: r.IntN(2) == 0,
 		}
 		j.Only = j.How != "inner" && r.IntN(3) == 0
 		flags, sortFlags := gnuFlags(j)
@@ -181,7 +180,7 @@ func gnuFlags(j flow.Joining) (join, sort []string) {
 }
 
 func TestJoinHeadersOfSeveralFiles(t *testing.T) {
-	j := flow.Joining{Name: "j", How: "left", Separator: ",", JoinMode: ops.JoinMode{Header: true}}
+	j := flow.Joining{Name: "j", How: "left", Separator: ",", Header: true}
 	j.Sides = [2]flow.Side{{Inputs: []string{"a", "b"}, Field: 1}, {Inputs: []string{"c"}, Field: 1}}
 	for _, stages := range [][]api.StageSpec{flow.JoinLines(j), flow.BroadcastLines(j)} {
 		job := api.JobSpec{Stages: stages, Split: 6}

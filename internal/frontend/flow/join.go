@@ -150,7 +150,7 @@ func (j *Joining) format() ops.RowForm {
 
 // rows returns the arguments of the join operation.
 func (j *Joining) rows() ops.Join {
-	args := ops.Join{How: j.How, Rows: true, RowForm: ops.RowForm{Only: j.Only}}
+	args := ops.Join{How: j.How, Rows: true, Only: j.Only}
 	if j.Form != "" || j.Empty != "" || j.JoinMode != (ops.JoinMode{}) {
 		args.RowForm = j.format()
 	}

@@ -15,7 +15,7 @@ import (
 // error if a file has other columns.
 func ReadParquet(source api.StageSpec, columns table.Schema, complete bool) api.StageSpec {
 	source.Text, source.TextOnly, source.SkipHidden = false, false, true
-	source.Steps = []api.ProgramSpec{Op(ops.ParquetOp, ops.ParquetScan{Columns: columns.Read().Names(), Scan: ops.Scan{Complete: complete}})}
+	source.Steps = []api.ProgramSpec{Op(ops.ParquetOp, ops.ParquetScan{Columns: columns.Read().Names(), Complete: complete})}
 	return source
 }
 

@@ -96,7 +96,7 @@ func newSender(t *testing.T) (*Sender, *fakeNode) {
 	t.Setenv("XDG_CACHE_HOME", "")
 	t.Chdir(t.TempDir())
 	n := &fakeNode{content: map[protocol.CID]string{}}
-	return &Sender{Reader: Reader{Index: filetree.OpenIndex("test")}, Node: n}, n
+	return &Sender{Index: filetree.OpenIndex("test"), Node: n}, n
 }
 
 // write gives a file the same time whenever it is written.

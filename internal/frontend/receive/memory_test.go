@@ -35,7 +35,7 @@ type localProject struct {
 
 func newProject(t *testing.T) *localProject {
 	t.Setenv("XDG_STATE_HOME", t.TempDir())
-	p := &localProject{claims: claims{sent: []string{"in", "other"}, project: true}, t: t, dir: t.TempDir(), existing: Refuse}
+	p := &localProject{sent: []string{"in", "other"}, project: true, t: t, dir: t.TempDir(), existing: Refuse}
 	inputs := dirrecord.Inputs{}
 	for _, name := range p.sent {
 		p.write(name, "mine\n", sentAt)

@@ -51,7 +51,7 @@ func stampOf(info fs.FileInfo) stamp {
 }
 
 func newSession(dir string) *session {
-	return &session{Receiver: Receiver{Dir: dir}, writers: map[int]*writer{}, authors: map[string]*writer{}, diverged: map[string]bool{}}
+	return &session{Dir: dir, writers: map[int]*writer{}, authors: map[string]*writer{}, diverged: map[string]bool{}}
 }
 
 func (s *session) close() {

@@ -88,5 +88,5 @@ func TestImportCARCanceled(t *testing.T) {
 }
 
 func importCAR(ctx context.Context, c *Client, r io.Reader, size int64, report api.Progress) (api.ImportedCAR, error) {
-	return route.ImportCAR.Call(ctx, c, route.Content{Upload: route.Upload{Body: r, Size: size}}, report)
+	return route.ImportCAR.Call(ctx, c, route.Content{Body: r, Size: size}, report)
 }

@@ -169,7 +169,7 @@ func (c *Client) sendCopies(ctx context.Context, sources []localfile.Source) (di
 	go func() { w.CloseWithError(localfile.Pack(w, sources)) }() // not awaited, because a read of a pipe cannot be interrupted
 	stored, ended := make(chan string, 1), make(chan error, 1)
 	go func() {
-		_, err := route.Copies.Call(ctx, c, route.Content{Upload: route.Upload{Body: body}}, func(f route.Directory) { stored <- f.Path })
+		_, err := route.Copies.Call(ctx, c, route.Content{Body: body}, func(f route.Directory) { stored <- f.Path })
 		ended <- cmp.Or(err, ErrGone)
 	}()
 	select {

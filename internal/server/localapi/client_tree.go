@@ -106,12 +106,12 @@ func (t *Tree) Read(ctx context.Context, info api.FileInfo, offset, length int64
 
 // Write creates a file with the content read from r.
 func (t *Tree) Write(ctx context.Context, info api.FileInfo, r io.Reader) (api.FileInfo, error) {
-	return route.Write.Call(ctx, t.c, route.NewFile{Upload: route.Upload{Body: r}, Info: info}, nil)
+	return route.Write.Call(ctx, t.c, route.NewFile{Body: r, Info: info}, nil)
 }
 
 // WriteHere is like Write, but does not wait for replication. Use Copied to wait for it.
 func (t *Tree) WriteHere(ctx context.Context, info api.FileInfo, r io.Reader) (api.FileInfo, error) {
-	return route.Write.Call(ctx, t.c, route.NewFile{Upload: route.Upload{Body: r}, Info: info, Here: true}, nil)
+	return route.Write.Call(ctx, t.c, route.NewFile{Body: r, Info: info, Here: true}, nil)
 }
 
 // Copied waits until a file written by WriteHere has been replicated.

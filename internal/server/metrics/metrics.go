@@ -13,7 +13,6 @@ import (
 
 	dto "github.com/prometheus/client_model/go"
 	"github.com/prometheus/common/expfmt"
-	"google.golang.org/protobuf/proto"
 
 	"github.com/meshnode/meshnode/api"
 )
@@ -127,7 +126,7 @@ type sample struct {
 func newSample(value float64, labels ...string) sample {
 	s := sample{value: value}
 	for pair := range slices.Chunk(labels, 2) {
-		s.labels = append(s.labels, &dto.LabelPair{Name: proto.String(pair[0]), Value: proto.String(pair[1])})
+		s.labels = append(s.labels, &dto.LabelPair{Name: new(pair[0]), Value: new(pair[1])})
 	}
 	return s
 }
@@ -161,17 +160,17 @@ func streams(all map[string]api.Traffic) []sample {
 }
 
 func gauge(name, help string, samples ...sample) *dto.MetricFamily {
-	f := &dto.MetricFamily{Name: proto.String(name), Help: proto.String(help), Type: dto.MetricType_GAUGE.Enum()}
+	f := &dto.MetricFamily{Name: new(name), Help: new(help), Type: dto.MetricType_GAUGE.Enum()}
 	for _, s := range samples {
-		f.Metric = append(f.Metric, &dto.Metric{Label: s.labels, Gauge: &dto.Gauge{Value: proto.Float64(s.value)}})
+		f.Metric = append(f.Metric, &dto.Metric{Label: s.labels, Gauge: &dto.Gauge{Value: new(s.value)}})
 	}
 	return f
 }
 
 func counter(name, help string, samples ...sample) *dto.MetricFamily {
-	f := &dto.MetricFamily{Name: proto.String(name), Help: proto.String(help), Type: dto.MetricType_COUNTER.Enum()}
+	f := &dto.MetricFamily{Name: new(name), Help: new(help), Type: dto.MetricType_COUNTER.Enum()}
 	for _, s := range samples {
-		f.Metric = append(f.Metric, &dto.Metric{Label: s.labels, Counter: &dto.Counter{Value: proto.Float64(s.value)}})
+		f.Metric = append(f.Metric, &dto.Metric{Label: s.labels, Counter: &dto.Counter{Value: new(s.value)}})
 	}
 	return f
 }

@@ -17,7 +17,7 @@ func TestNextReturnsFewestCopiesFirst(t *testing.T) {
 		for i := range groups {
 			copies := i / 10
 			key := fmt.Sprint(i%10, "-", 9-copies)
-			r.queue[key] = &repairGroup{RepairGroup: RepairGroup{Key: key}, priority: RepairRoutine, fewest: copies}
+			r.queue[key] = &repairGroup{Key: key, priority: RepairRoutine, fewest: copies}
 			want = append(want, key)
 		}
 

@@ -209,7 +209,7 @@ func (f *forecast) tenants() []tenant {
 	for _, id := range slices.Sorted(maps.Keys(w.leases)) {
 		out = append(out, tenant{grant: w.leases[id].grant, ends: f.now})
 	}
-	out = append(out, tenant{demand: demand{cores: w.calls.usedByProcesses()}, ends: f.now})
+	out = append(out, tenant{cores: w.calls.usedByProcesses(), ends: f.now})
 	slices.SortStableFunc(out, func(a, b tenant) int { return b.ends.Compare(a.ends) })
 	return out
 }

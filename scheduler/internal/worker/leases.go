@@ -37,7 +37,7 @@ func (w *Worker) AskLease(now time.Time, id uint64, by Caller, needs protocol.Ne
 	r := alloc.RequestOf(&needs)
 	r.Memory = min(r.Memory, w.memory)
 	l := &lease{id: id, by: by, cores: min(max(1, needs.Cores), w.slots)}
-	t := &ticket{demand: demand{Request: r}, large: true, holds: true, tasks: 1, owner: by.owner(), due: now, lease: l}
+	t := &ticket{Request: r, large: true, holds: true, tasks: 1, owner: by.owner(), due: now, lease: l}
 	t.share = w.waitlist.shareOf(t.owner)
 	if _, possible := w.pool.Empty().Find(r); !possible || !w.waitlist.add(t) {
 		return nil, false

@@ -29,14 +29,14 @@ type socketStore struct{ client *localapi.Client }
 
 func (s socketStore) storeBundle(ctx context.Context, r io.Reader) (protocol.CID, func(), error) {
 	root, release, err := holdOpen(ctx, func(ctx context.Context, report func(route.Root)) (route.None, error) {
-		return route.Bundle.Call(ctx, s.client, route.Content{Upload: route.Upload{Body: r}}, report)
+		return route.Bundle.Call(ctx, s.client, route.Content{Body: r}, report)
 	})
 	return root.CID, release, err
 }
 
 func (s socketStore) StoreFileSet(ctx context.Context, r io.Reader) (protocol.CID, func(), error) {
 	root, release, err := holdOpen(ctx, func(ctx context.Context, report func(route.Root)) (route.None, error) {
-		return route.FileSet.Call(ctx, s.client, route.Content{Upload: route.Upload{Body: r}}, report)
+		return route.FileSet.Call(ctx, s.client, route.Content{Body: r}, report)
 	})
 	return root.CID, release, err
 }

@@ -37,7 +37,7 @@ func (s *sender) sendWhole(ctx context.Context, prefix, variable string) error {
 	if err != nil {
 		return err
 	}
-	return s.addConda(prefix, envspec.Conda{Variable: variable, Tree: envspec.Tree{Installation: sets}})
+	return s.addConda(prefix, envspec.Conda{Variable: variable, Installation: sets})
 }
 
 // buildForWorkers returns the directory to send for a conda environment. Only a mesh with workers of other

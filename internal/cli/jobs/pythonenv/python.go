@@ -97,8 +97,8 @@ func (s *sender) addVirtual(ctx context.Context, parts parts, r report, tree env
 			platform = r.InterpreterPlatform
 		}
 		s.spec.Virtual.Interpreter = &envspec.Interpreter{
-			Tree: envspec.Tree{Name: "Python " + r.Probe.Version, Installation: sets},
-			OS:   strings.TrimPrefix(platform[0], "os="), Arch: strings.TrimPrefix(platform[1], "arch="),
+			Name: "Python " + r.Probe.Version, Installation: sets,
+			OS: strings.TrimPrefix(platform[0], "os="), Arch: strings.TrimPrefix(platform[1], "arch="),
 		}
 	}
 	return err

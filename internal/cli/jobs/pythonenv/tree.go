@@ -60,7 +60,7 @@ func (s *sender) store(ctx context.Context, listing *envtree.Listing, title stri
 	defer bar.show(0, 0)
 	size := bar.later
 
-	files := &localset.Sender{Reader: localset.Reader{NoLogs: true}, Node: input.NewFileSet(ctx, s.node, bar.report)}
+	files := &localset.Sender{NoLogs: true, Node: input.NewFileSet(ctx, s.node, bar.report)}
 	if !temporary {
 		files.Index = filetree.OpenIndex("environment " + title)
 		defer files.Index.Save()

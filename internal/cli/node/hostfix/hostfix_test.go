@@ -30,7 +30,7 @@ type fakeMachine struct {
 // newFake returns a machine with files of the form PATH or PATH=CONTENT.
 func newFake(t *testing.T, program string, files ...string) *fakeMachine {
 	root := t.TempDir()
-	m := &fakeMachine{Machine: Machine{Dir: root + "/.meshnode", Program: program, rootUID: uint32(os.Getuid())}}
+	m := &fakeMachine{Dir: root + "/.meshnode", Program: program, rootUID: uint32(os.Getuid())}
 	m.Host = service.Host{OS: "linux", UID: 1000, Home: root, Config: root, Root: root, Run: m.run}
 	for _, file := range append(files, program) {
 		name, content, _ := strings.Cut(file, "=")

@@ -113,7 +113,7 @@ func New(h Host, dir string, system bool) (*Service, error) {
 		sum := sha256.Sum256([]byte(dir))
 		name += fmt.Sprintf("-%x", sum[:4])
 	}
-	s := &Service{Supervisor: daemon.Supervisor{System: system, Installed: true}, host: h, dir: dir}
+	s := &Service{System: system, Installed: true, host: h, dir: dir}
 	switch h.OS {
 	case "linux":
 		s.manager, s.Manager, s.Name = systemd{}, daemon.Systemd, name+".service"

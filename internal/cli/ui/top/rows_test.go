@@ -27,10 +27,8 @@ func TestPoolsFailuresAndUsage(t *testing.T) {
 	s := &Snapshot{
 		At: now, Jobs: []api.JobStatus{job("recent", &recently), job("old", &longAgo)},
 		Nodes: []api.Peer{{ID: "1", Name: "box", State: api.Alive, GPUs: []api.GPU{{MilliUsed: 500}, {}, {}}}},
-		Activity: api.Activity{
-			Pools: []api.Pool{{Name: "train.py", Node: "1", Started: recently, Workers: 2, Done: 30, Pending: 70, Total: 100}},
-			Usage: []api.Usage{{Node: "1", CPU: 0.42, Memory: 8 << 30, MemoryUsed: 2 << 30}},
-		},
+		Pools: []api.Pool{{Name: "train.py", Node: "1", Started: recently, Workers: 2, Done: 30, Pending: 70, Total: 100}},
+		Usage: []api.Usage{{Node: "1", CPU: 0.42, Memory: 8 << 30, MemoryUsed: 2 << 30}},
 	}
 	asked := 0
 	ask := func(context.Context, protocol.CID) ([]api.CommandFailure, error) {

@@ -138,7 +138,7 @@ func key(name string) protocol.EntryName {
 
 func file(name string, actor uint64, by peer.ID) *protocol.Entry {
 	state := protocol.FileState{}.With(protocol.FileVersion{Dot: protocol.Dot{Actor: actor, At: 1}, By: by, Kind: "folder"})
-	return &protocol.Entry{EntryName: protocol.EntryName{Space: protocol.SpaceFiles, Key: name}, File: &state}
+	return &protocol.Entry{Space: protocol.SpaceFiles, Key: name, File: &state}
 }
 
 // TestSyncAcrossPages gives two replicas interleaved and concurrent names in one bucket, several
@@ -250,7 +250,7 @@ func TestExpiry(t *testing.T) {
 		&protocol.Entry{EntryName: key("live"), Stamp: old},
 		&protocol.Entry{EntryName: key("deleted"), Deleted: true, Stamp: old},
 		&protocol.Entry{EntryName: key("recently deleted"), Deleted: true},
-		&protocol.Entry{EntryName: protocol.EntryName{Space: protocol.SpaceMemo, Key: "memo"}, Stamp: old})
+		&protocol.Entry{Space: protocol.SpaceMemo, Key: "memo", Stamp: old})
 	run := func(nodes []*Entries, want int) {
 		t.Helper()
 		for range 3 {

@@ -16,7 +16,7 @@ func TestStoredRecordsAreNotVerifiedAgain(t *testing.T) {
 	here, there := nodes[0], nodes[1]
 	sign := func(value string) (protocol.Signed, *protocol.Entry) {
 		entry := &protocol.Entry{
-			EntryName: protocol.EntryName{Space: protocol.SpaceValues, Key: "k"}, Value: []byte(value),
+			Space: protocol.SpaceValues, Key: "k", Value: []byte(value),
 			Stamp: protocol.Stamp{At: time.Now().UnixMicro(), By: there.cfg.ID},
 		}
 		signed, err := there.verifier.sign(entry)

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/network"
@@ -256,8 +257,8 @@ func (x *Exchange) readBlocks(ctx context.Context, req request, to peer.ID, out 
 	todo := make([]protocol.CID, 0, len(req.CIDs))
 	seen := map[protocol.CID]bool{}
 	push := func(cids []protocol.CID) {
-		for i := len(cids) - 1; i >= 0; i-- {
-			if c := cids[i]; !seen[c] {
+		for _, c := range slices.Backward(cids) {
+			if !seen[c] {
 				seen[c] = true
 				todo = append(todo, c)
 			}

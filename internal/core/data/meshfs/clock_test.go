@@ -107,7 +107,7 @@ func beginStepwise(t *testing.T, tree *Tree) *stepwise {
 		return e
 	}
 
-	s := &stepwise{removal: removal{Tree: tree, all: true}, d: lookup("/d"), e: lookup("/d/e"), a: lookup("/d/e/a")}
+	s := &stepwise{Tree: tree, all: true, d: lookup("/d"), e: lookup("/d/e"), a: lookup("/d/e/a")}
 	check(t, s.begin(t.Context(), s.d))
 	return s
 }

@@ -159,7 +159,7 @@ func dirsByDepth(items []trash.Item, history *trash.History) [][]*dirToFill {
 			dir = item.Info.Path
 		}
 		for name := dir; byPath[name] == nil; name = path.Dir(name) {
-			byPath[name] = &dirToFill{restoreStep: restoreStep{info: dirInfo(name, 0o755)}}
+			byPath[name] = &dirToFill{info: dirInfo(name, 0o755)}
 			if removed, found := history.DirAt(name, item.Removed); found {
 				byPath[name].setRemoved(removed)
 			}

@@ -39,7 +39,7 @@ type save struct {
 }
 
 func newSave(info api.FileInfo) *save {
-	s := &save{Write: namespace.Write{Info: info}}
+	s := &save{Info: info}
 	if info.Kind == api.KindFile {
 		s.Pin = rand.Uint64() | 1 // never 0
 		s.Edit = info.Base != nil && !info.Base.Strict && !info.New

@@ -35,7 +35,7 @@ type entryTree struct {
 
 // PutEntries stores a directory. See storage.PutDirectory for details.
 func PutEntries(ctx context.Context, p dag.Adder, entries []Entry) (protocol.CID, error) {
-	root := &entryTree{Entry: Entry{Mode: fs.ModeDir}}
+	root := &entryTree{Mode: fs.ModeDir}
 	for _, e := range entries {
 		at, names := root, strings.Split(e.Name, "/")
 		for _, name := range names {
@@ -46,7 +46,7 @@ func PutEntries(ctx context.Context, p dag.Adder, entries []Entry) (protocol.CID
 				at.children = map[string]*entryTree{}
 			}
 			if at.children[name] == nil {
-				at.children[name] = &entryTree{Entry: Entry{Mode: fs.ModeDir}}
+				at.children[name] = &entryTree{Mode: fs.ModeDir}
 			}
 			at = at.children[name]
 		}

@@ -90,7 +90,7 @@ func (s *Service) newEdit(ctx context.Context, hold *storage.Hold, j *job, spec 
 		if err != nil {
 			return nil, err
 		}
-		e.files[name] = &replacement{Part: unixfs.Part{CID: stored.CID, Size: content.Size()}, exec: stored.Exec}
+		e.files[name] = &replacement{CID: stored.CID, Size: content.Size(), exec: stored.Exec}
 	}
 	sent := maps.Clone(shared)
 	if err := e.replaceFolders(first.command, shared, spec); err != nil {

@@ -23,7 +23,7 @@ func (e *edit) listChanges(c *shellcmd.Command, sent map[string]fileset.Entry, s
 	e.workDir = c.WorkDir()
 	e.named, e.inFolders = merge.Listing{}, merge.Listing{}
 	for name, r := range e.files {
-		version := checkpoint.VersionOf(fileset.Entry{File: shellcmd.File{Size: r.Size}, Content: r.CID})
+		version := checkpoint.VersionOf(fileset.Entry{Size: r.Size, Content: r.CID})
 		old, wasSent := sent[name]
 		switch {
 		case name == script || !isBelowAny(name, e.folders):

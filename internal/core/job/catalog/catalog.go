@@ -146,7 +146,7 @@ type update struct {
 
 func removalOf(job protocol.CID, keepUntil time.Time) update {
 	return update{
-		removed: []*Row{{JobBrief: protocol.JobBrief{Job: job}, KeepUntil: keepUntil}},
+		removed: []*Row{{Job: job, KeepUntil: keepUntil}},
 		deleted: []string{summaryPrefix + job.String(), historyPrefix + job.String()},
 	}
 }

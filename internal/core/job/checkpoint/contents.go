@@ -228,7 +228,7 @@ func (c contents) forRank(rank int) contents {
 func (c contents) store(ctx context.Context, put dag.Putter, previous []fileset.Entry) (protocol.CID, error) {
 	entries := c.common.sorted()
 	if c.shared {
-		entries = append(entries, fileset.Entry{File: shellcmd.File{Name: ranksDir, Folder: true}})
+		entries = append(entries, fileset.Entry{Name: ranksDir, Folder: true})
 	}
 	for rank, own := range c.own {
 		entries = append(entries, under(path.Join(ranksDir, strconv.Itoa(rank)), own.sorted())...)
@@ -267,7 +267,7 @@ func (c contents) storeOutputs(ctx context.Context, set *fileset.Builder, room i
 		entries = append(entries, under(dir, outputs.common.sorted())...)
 	}
 	if len(c.outputs) > 0 && !c.shared && room > 0 {
-		entries = append(entries, fileset.Entry{File: shellcmd.File{Name: aloneName}})
+		entries = append(entries, fileset.Entry{Name: aloneName})
 	}
 	return entries, nil
 }

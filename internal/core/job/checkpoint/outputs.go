@@ -86,7 +86,7 @@ func (g *Gathering) takeOutputs(c *cut, parts []contents, exchanged bool) map[in
 // split divides a part into the checkpoint itself and the outputs.
 func (c contents) split() (state, outputs contents) {
 	state = contents{common: c.common.state(c.ownDir), lists: c.lists}
-	outputs = contents{common: maps.Clone(c.common), lists: lists{doubts: c.doubts, omitted: c.omitted}}
+	outputs = contents{common: maps.Clone(c.common), doubts: c.doubts, omitted: c.omitted}
 	maps.DeleteFunc(outputs.common, func(name string, _ fileset.Entry) bool {
 		_, isState := state.common[name]
 		return isState

@@ -109,7 +109,7 @@ func (f *fixture) start(member int) (*script, error) {
 	jobtest.Must(f.t, err)
 	var dir workspace.Dir
 	jobtest.Must(f.t, dir.Open(top+"/task", ""))
-	_, err = dir.Restore(append(source.Files, workspace.File{File: shellcmd.File{Name: shellcmd.CheckpointDir, Folder: true}}))
+	_, err = dir.Restore(append(source.Files, workspace.File{Name: shellcmd.CheckpointDir, Folder: true}))
 	jobtest.Must(f.t, err)
 	s := &script{v.(*saver), f.t, dir.Path(), source.Warnings}
 	done, cancel := context.WithCancel(f.t.Context())

@@ -16,7 +16,7 @@ import (
 // The digit is a file's content and its time.
 func partsOf(text string) (parts []contents) {
 	for files := range strings.SplitSeq(text, "|") {
-		part := contents{common: tree{}, lists: lists{ownDir: "d"}}
+		part := contents{common: tree{}, ownDir: "d"}
 		for file := range strings.FieldsSeq(files) {
 			name, content, isFile := strings.Cut(file, "=")
 			f := shellcmd.File{Name: path.Join("d", name), Folder: !isFile}

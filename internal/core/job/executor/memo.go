@@ -67,7 +67,7 @@ func (x *Executor) lookUpMemo(ctx context.Context, key protocol.EntryName) (memo
 		x.Logger.Warn("ignored an invalid memo", "by", entry.Stamp.By, "error", err)
 		return memoized{}, false
 	}
-	out := memoized{Output: task.Output{Result: memo.Result, Size: memo.Size, Block: memo.Block}, log: memo.Log}
+	out := memoized{Result: memo.Result, Size: memo.Size, Block: memo.Block, log: memo.Log}
 	out.Counters = slices.Clone(memo.Counters)
 	out.Reused = true
 	var roots []protocol.CID

@@ -148,7 +148,7 @@ func (r *Reconciler) followMembers(now time.Time) {
 	maps.DeleteFunc(r.peers, func(id peer.ID, p *partner) bool { boot, isLive := boots[id]; return !isLive || boot != p.boot })
 	for id, boot := range boots {
 		if r.peers[id] == nil {
-			r.peers[id] = &partner{courier: courier{cfg: &r.cfg, peer: id}, members: &r.members, boot: boot, recheckAt: now.Add(recheckAfter)}
+			r.peers[id] = &partner{cfg: &r.cfg, peer: id, members: &r.members, boot: boot, recheckAt: now.Add(recheckAfter)}
 			r.peers[id].restart()
 		}
 	}

@@ -91,7 +91,7 @@ func TestInterruptedSubmitCancels(t *testing.T) {
 }
 
 func TestRefusalIsRecognizedWhateverItsText(t *testing.T) {
-	a := &protocol.SubmitAnswer{Answerer: protocol.Answerer{Error: "other words"}}
+	a := &protocol.SubmitAnswer{Error: "other words"}
 	if err := noCapableNode(a); err != nil {
 		t.Errorf("an ordinary refusal gave %v", err)
 	}

@@ -155,8 +155,8 @@ func newResources(region int) (network.ResourceManager, error) {
 	rates := &rate.Limiter{
 		NetworkPrefixLimits: loopbackRates(),
 		SubnetRateLimiter: rate.SubnetLimiter{
-			IPv4SubnetLimits: []rate.SubnetLimit{{PrefixLength: 32, Limit: rate.Limit{RPS: addrConnRate, Burst: addrConnBurst}}},
-			IPv6SubnetLimits: []rate.SubnetLimit{{PrefixLength: 56, Limit: rate.Limit{RPS: addrConnRate, Burst: addrConnBurst}}},
+			IPv4SubnetLimits: []rate.SubnetLimit{{PrefixLength: 32, RPS: addrConnRate, Burst: addrConnBurst}},
+			IPv6SubnetLimits: []rate.SubnetLimit{{PrefixLength: 56, RPS: addrConnRate, Burst: addrConnBurst}},
 			GracePeriod:      time.Minute,
 		},
 	}

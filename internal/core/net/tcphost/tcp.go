@@ -225,7 +225,7 @@ type proxyKey struct{}
 
 // Stat implements network.ConnStat. libp2p passes the result on to the upgraded connection.
 func (c *dialedConn) Stat() network.ConnStats {
-	return network.ConnStats{Stats: network.Stats{Extra: map[any]any{proxyKey{}: c.proxy}}}
+	return network.ConnStats{Extra: map[any]any{proxyKey{}: c.proxy}}
 }
 
 // ProxyOf returns the HOST:PORT of the proxy through which this host dialed c, or "".

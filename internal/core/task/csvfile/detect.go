@@ -158,7 +158,7 @@ func (f Format) try(data []byte, comma string) trial {
 }
 
 func (f Format) sample(data []byte) trial {
-	t := trial{Layout: Layout{Dialect: f.Dialect, Skip: f.Skip}}
+	t := trial{Dialect: f.Dialect, Skip: f.Skip}
 	rows := NewReader(bytes.NewReader(data), f.Dialect)
 	var row [][]byte
 	err := rows.SkipLines(f.Skip)

@@ -181,7 +181,7 @@ func selectVisible(devices []device, ids []string) (selected []device, err error
 			return !isCard && !isPartition
 		})
 		if len(named) == 0 && strings.HasPrefix(id, "MIG-") { // drivers accept two forms of a name, and list one
-			named = []device{{GPU: protocol.GPU{ID: id}}}
+			named = []device{{ID: id}}
 		} else if len(named) == 0 {
 			return selected, fmt.Errorf("%s names the device %s, which nvidia-smi does not list", cudaVariable, id)
 		}

@@ -34,8 +34,8 @@ func (f Format) Span(data []byte, seen int) (int, error) {
 // framed, and their capacity extends to the end of its capacity.
 func (f Format) Rank(framed []byte) (key, order []byte) {
 	if f == Lines {
-		if i := bytes.IndexByte(framed, '\t'); i >= 0 {
-			return framed[:i], nil
+		if before, _, ok := bytes.Cut(framed, []byte{'\t'}); ok {
+			return before, nil
 		}
 		return framed[:len(framed)-1], nil
 	}

@@ -11,7 +11,7 @@ import (
 
 func TestVictim(t *testing.T) {
 	run := func(reserved, ceiling int64) *budgetRun {
-		return &budgetRun{Share: Share{Reserved: reserved, Ceiling: ceiling}, limit: 100}
+		return &budgetRun{Reserved: reserved, Ceiling: ceiling, limit: 100}
 	}
 	a, b, reserved, once := run(0, 100), run(0, 100), run(80, 100), run(0, 0)
 	for name, c := range map[string]struct {
@@ -65,7 +65,7 @@ func TestDiskExcess(t *testing.T) {
 
 func TestPreemptibleRunsGiveWay(t *testing.T) {
 	run := func(reserved int64, preemptible Preemptible) *budgetRun {
-		return &budgetRun{Share: Share{Reserved: reserved, Ceiling: 100, Preemptible: preemptible}, limit: 100}
+		return &budgetRun{Reserved: reserved, Ceiling: 100, Preemptible: preemptible, limit: 100}
 	}
 	ordinary, a, b, reserved := run(0, nil), run(0, idleRun{}), run(0, idleRun{}), run(50, idleRun{})
 	for name, c := range map[string]struct {

@@ -171,7 +171,7 @@ type Grouper struct {
 
 // NewGrouper returns an empty Grouper. The grouping must be valid.
 func NewGrouper(g *Grouping) *Grouper {
-	return &Grouper{accumulator: accumulator{Grouping: g}, groups: map[string]int{}}
+	return &Grouper{Grouping: g, groups: map[string]int{}}
 }
 
 // Add adds a row.
@@ -235,7 +235,7 @@ type Merger struct {
 
 // NewMerger returns a Merger. The grouping must be valid.
 func NewMerger(g *Grouping) *Merger {
-	return &Merger{accumulator: accumulator{Grouping: g}, states: make([]state, len(g.Aggregates))}
+	return &Merger{Grouping: g, states: make([]state, len(g.Aggregates))}
 }
 
 var errPartial = errors.New("the line is not a partial result of this aggregation")

@@ -85,7 +85,7 @@ func (d *Dir) Open(at, owner string) error {
 	return nil
 }
 
-func folder(name string) File { return File{File: shellcmd.File{Name: name, Folder: true}} }
+func folder(name string) File { return File{Name: name, Folder: true} }
 
 // Add creates an input of this task alone. It reads f.Size bytes of content.
 func (d *Dir) Add(f shellcmd.File, content io.Reader) error {

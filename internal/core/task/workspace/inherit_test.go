@@ -19,13 +19,13 @@ func TestInherit(t *testing.T) {
 		if err := os.WriteFile(local, fmt.Append(nil, content), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		return File{File: shellcmd.File{Name: name, Size: 1, Attrs: shellcmd.NewAttrs(0o644, time.Unix(int64(second), 0))}, Path: local}
+		return File{Name: name, Size: 1, Attrs: shellcmd.NewAttrs(0o644, time.Unix(int64(second), 0)), Path: local}
 	}
 	from := func(was, f File) File {
 		f.Was = was.Version()
 		return f
 	}
-	removal := func(was File) File { return from(was, File{File: shellcmd.File{Name: was.Name, Removed: true}}) }
+	removal := func(was File) File { return from(was, File{Name: was.Name, Removed: true}) }
 	original, returned, later, edit := file("f", 0, 0), file("f", 1, 1), file("f", 2, 2), file("f", 3, 3)
 	lookalike := file("f", 3, 1) // the user has written it in the same tick as the job
 	disguised := from(original, file("f", 1, 0))

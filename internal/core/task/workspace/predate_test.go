@@ -16,7 +16,7 @@ func TestDependencysFilesPredateTheEditThatTheyLack(t *testing.T) {
 		t.Fatal(err)
 	}
 	file := func(name string, second int64) File {
-		return File{File: shellcmd.File{Name: name, Attrs: shellcmd.NewAttrs(0o644, time.Unix(second, 0))}, Path: content}
+		return File{Name: name, Attrs: shellcmd.NewAttrs(0o644, time.Unix(second, 0)), Path: content}
 	}
 	job := protocol.JobID([]byte("build"))
 	s := &Source{Files: []File{file("object", 30), file("program", 40)}, Submitted: map[protocol.CID]time.Time{job: time.Unix(10, 0)}}

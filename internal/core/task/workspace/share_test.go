@@ -95,7 +95,7 @@ func TestKeptDirEqualsAFreshOne(t *testing.T) {
 	for round := range 40 {
 		for range r.IntN(4) {
 			s.source = fmt.Sprint(round)
-			f := File{File: shellcmd.File{Name: names[r.IntN(len(names))]}}
+			f := File{Name: names[r.IntN(len(names))]}
 			if r.IntN(4) > 0 {
 				f.Attrs = shellcmd.NewAttrs([]fs.FileMode{0o555, 0o755}[r.IntN(2)], time.Unix(r.Int64N(2), 0))
 			}
@@ -141,7 +141,7 @@ func TestAnotherSetWritesOnlyTheDifference(t *testing.T) {
 		s.source, s.files = edited, nil
 		for name, text := range map[string]string{"dir/same": "same", "dir/edited": edited} {
 			path, _ := store(t, claim, text)
-			s.files = append(s.files, File{File: shellcmd.File{Name: name, Attrs: attrs}, Path: path})
+			s.files = append(s.files, File{Name: name, Attrs: attrs, Path: path})
 		}
 		if got := s.run("ann", "cat dir/edited; find . -type f -links +1; cd dir; seq 1000 1400 | xargs touch"); got != edited {
 			t.Errorf("the task printed %q, want %q", got, edited)
@@ -161,7 +161,7 @@ func TestFailedUpdateIsNotReused(t *testing.T) {
 	want := s.run("ann", describe)
 
 	must(t, s.Open(filepath.Join(s.top, "failing"), "ann"))
-	unreadable := []File{{File: shellcmd.File{Name: "plain"}, Path: filepath.Join(s.top, "missing")}}
+	unreadable := []File{{Name: "plain", Path: filepath.Join(s.top, "missing")}}
 	if s.Share("second", func() ([]File, error) { return unreadable, nil }) == nil {
 		t.Fatal("copied a missing file")
 	}

@@ -42,7 +42,7 @@ func TestSandboxStartsCUDAAndNCCL(t *testing.T) {
 		}
 		for _, image := range images {
 			for _, c.policy.Network = range []bool{false, true} {
-				program := Single{Text: driver + "/train", Setup: Setup{Sandbox: c.policy, Image: image}}
+				program := Single{Text: driver + "/train", Sandbox: c.policy, Image: image}
 				r := runWith(t, c.Pool, subprocess.Run{Program: program, Env: env}, "")
 				if want := startsWith(c.policy); r.Out != want {
 					t.Errorf("with image %t and network %t: got %q, want %q\n%s", image != nil, c.policy.Network, r.Out, want, r.Log)

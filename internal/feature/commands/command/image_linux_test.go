@@ -311,7 +311,7 @@ func TestSandboxImageEntryPoint(t *testing.T) {
 			{shellcmd.Command{Command: shellcmd.EntryCommand([]string{"./main"}), Returns: []string{"out"}}, "-- 'cd /app && sh -c ./main'"},
 			{shellcmd.Command{Command: shellcmd.EntryCommand([]string{"mkdir __pycache__; echo >__pycache__/a; echo >/tmp/a; false"})}, ""},
 		} {
-			batch := Batch{Setup: Setup{Sandbox: c.policy, Image: c.image}}
+			batch := Batch{Sandbox: c.policy, Image: c.image}
 			r := runWith(t, c.Pool, subprocess.Run{Program: batch}, string(shellcmd.Append(nil, &w.e)))
 			end := must(shellcmd.ReadReport(bufio.NewReader(strings.NewReader(r.Out)), shellcmd.Sink{Stdout: io.Discard, Stderr: io.Discard}))
 			if got := strings.Join(end.Warnings, "\n"); !strings.Contains(got, w.want) || (got == "") != (w.want == "") {

@@ -21,7 +21,7 @@ func TestSandboxKeepsMPICHFromReadingOtherProcesses(t *testing.T) {
 		"the job's choice": {setup: Setup{Sandbox: &sandbox.Policy{}}, given: []string{name + "=1"}, want: "1"},
 	} {
 		c.setup.resolveNetwork()
-		env := commandEnv(&task{Task: &subprocess.Task{Settings: subprocess.Settings{Env: c.given}}, Setup: &c.setup})
+		env := commandEnv(&task{Task: &subprocess.Task{Env: c.given}, Setup: &c.setup})
 		if got, _ := shellcmd.LookupEnv(env, name); got != c.want {
 			t.Errorf("%s: %s is %q, want %q", kind, name, got, c.want)
 		}

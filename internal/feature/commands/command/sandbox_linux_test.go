@@ -288,7 +288,7 @@ func TestSandboxOpensGPUs(t *testing.T) {
 
 func TestSandboxDirectoriesCountAsDisk(t *testing.T) {
 	c := newConfinedPool(t, "all")
-	program := Single{Text: "head -c 2000000 /dev/urandom >$TMPDIR/big; sleep 600", Setup: Setup{Sandbox: c.policy, Disk: 1 << 20}}
+	program := Single{Text: "head -c 2000000 /dev/urandom >$TMPDIR/big; sleep 600", Sandbox: c.policy, Disk: 1 << 20}
 	wantKind(t, runWith(t, c.Pool, subprocess.Run{Program: program}, ""), protocol.FailOutput)
 }
 

@@ -31,7 +31,7 @@ func (h *handler) startScript(t *task, e *shellcmd.Command, end *shellcmd.Outcom
 		start.WorkDir = e.WorkDir()
 	}
 	start.HasLogFiles = e.Stdout != "" || e.Stderr != ""
-	empty := workspace.File{File: shellcmd.File{Name: shellcmd.CheckpointDir, Folder: true}}
+	empty := workspace.File{Name: shellcmd.CheckpointDir, Folder: true}
 	if start.Placed, err = h.dir.Restore(append(saved.Files, empty)); err == nil {
 		err = h.withhold(e, saved, start.Returns)
 	}

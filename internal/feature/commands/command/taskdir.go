@@ -134,7 +134,7 @@ func workDir(e *shellcmd.Command, root string) string {
 // setup and variables. It reads the contents of the command's files from in, and returns the command's
 // working directory, environment and layout. If e runs an entry point, its text becomes shell code that does so.
 func Rebuild(setup Setup, vars []string, e *shellcmd.Command, in io.Reader, root string) (dir string, env []string, l rootfs.Layout, err error) {
-	t := &task{Task: &subprocess.Task{Settings: subprocess.Settings{Dir: root, Env: vars}}, Setup: &setup}
+	t := &task{Task: &subprocess.Task{Dir: root, Env: vars}, Setup: &setup}
 	t.addImageEnv()
 	var d taskDir
 	if err = d.Open(root, ""); err == nil {

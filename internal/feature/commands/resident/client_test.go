@@ -75,7 +75,7 @@ func caller(t *testing.T) func(name string, streams ...io.Reader) (string, error
 	side := func(int) io.Reader { return strings.NewReader("side") }
 	return func(name string, streams ...io.Reader) (string, error) {
 		var out strings.Builder
-		task := &Task{Header: Header{Func: name, Beside: 1}, Inputs: append(streams, side(0)), Reopen: side, Out: &out, Log: io.Discard}
+		task := &Task{Func: name, Beside: 1, Inputs: append(streams, side(0)), Reopen: side, Out: &out, Log: io.Discard}
 		err := Run(t.Context(), pool, "key", start, task)
 		return out.String(), err
 	}

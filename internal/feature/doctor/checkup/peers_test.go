@@ -255,7 +255,7 @@ func TestLinksAreNamed(t *testing.T) {
 			{ID: "s", Name: "server", State: view.StateAlive, Connected: true},
 			{ID: "l", Name: "lab", State: view.StateAlive, Connected: true, Link: relayed, Failure: failed(dial.CauseNoRoute, "h:1", nil)},
 		},
-		Links: []mesh.PeerLink{{Peer: "l", Link: relayed}, {Peer: "s", Link: api.Link{Kind: api.LinkProxied, Proxy: "p:3128"}}},
+		Links: []mesh.PeerLink{{Peer: "l", Link: relayed}, {Peer: "s", Kind: api.LinkProxied, Proxy: "p:3128"}},
 	}
 	wantWorst(t, append(peers(h, noon), links(h)...), OK)
 	wantFinding(t, links(h), OK, "is relayed through server", "")

@@ -97,7 +97,7 @@ func (t *Trees) provide(ctx context.Context, e entry, r *Recipe, progress api.Pr
 	path := t.cache.pathOf(e)
 	if lock := use(path); lock != nil {
 		if state.check(ctx, path, e.sandbox != "", asked) {
-			return &Tree{Held: Held{Dir: filepath.Join(path, filesName), lock: lock}}, nil
+			return &Tree{Dir: filepath.Join(path, filesName), lock: lock}, nil
 		}
 		lock.Close()
 	}
@@ -196,7 +196,7 @@ func (t *Trees) make(ctx context.Context, e entry, state *treeState, r *Recipe, 
 
 	state.stamps, state.checked, state.intact = stamps, time.Time{}, true
 	_ = t.cache.Trim() // the next tree tries again
-	return &Tree{Held: Held{Dir: b.final, lock: lock}, Foreign: b.description.Foreign}, nil
+	return &Tree{Dir: b.final, lock: lock, Foreign: b.description.Foreign}, nil
 }
 
 // explainFolding explains why a name exists, although a layout has each only once.

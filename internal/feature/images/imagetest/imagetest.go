@@ -29,7 +29,7 @@ var Time = time.Unix(1_700_000_000, 0)
 
 // Of returns an entry of any type.
 func Of(kind byte, name string, mode int64) Entry {
-	return Entry{Header: tar.Header{Typeflag: kind, Name: name, Mode: mode, ModTime: Time, Format: tar.FormatPAX}}
+	return Entry{Typeflag: kind, Name: name, Mode: mode, ModTime: Time, Format: tar.FormatPAX}
 }
 
 // Dir returns a directory.

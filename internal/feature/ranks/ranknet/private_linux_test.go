@@ -148,7 +148,7 @@ func testPrivateNetwork(t *testing.T, m *machines) {
 	// The address of a rank that has exited still answers, and its child serves no other task.
 	second.stop()
 	first.call("send", "rank1", 7000, 0).want("ECONNREFUSED")
-	next := command.Single{Setup: command.Setup{Sandbox: m.policy}, Text: "uname -n"}
+	next := command.Single{Sandbox: m.policy, Text: "uname -n"}
 	if got := subprocesstest.Run(t, m.pool, subprocess.Run{Program: next}, ""); strings.TrimSpace(got.Out) != must(os.Hostname()) {
 		t.Errorf("the next task ran on %q: %v", got.Out, got.Err)
 	}

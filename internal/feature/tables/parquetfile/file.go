@@ -131,7 +131,7 @@ func recoverCorruption(err *error) {
 
 // addColumn adds a column. The fields of a struct become columns with dotted names.
 func (f *File) addColumn(c *parquet.Column, leaves []format.SchemaElement) {
-	out := column{Column: table.Column{Name: strings.Join(c.Path(), ".")}, leaf: c.Index()}
+	out := column{Name: strings.Join(c.Path(), "."), leaf: c.Index()}
 	switch {
 	case c.Repeated() || slices.ContainsFunc(c.Columns(), (*parquet.Column).Repeated) && c.Type().LogicalType() != nil:
 		out.refusal = "a list or map"
@@ -165,7 +165,7 @@ func (f *File) addPartitions(path string) {
 			outer = true
 			continue
 		}
-		c := column{Column: table.Column{Name: unescapePath(key)}, leaf: -1}
+		c := column{Name: unescapePath(key), leaf: -1}
 		if outer {
 			c.Outer = dir
 		}

@@ -125,9 +125,9 @@ func (n *Node) handleContent(mux *http.ServeMux) {
 	})
 	finish(n, mux, route.Check, "Check", func(route.Rate) api.Checked {
 		return api.Checked{
-			Scrubbed: api.Scrubbed{Blocks: 42, Bytes: 5 << 20, Damaged: damaged[:1], Repaired: damaged[:1]},
-			Mended:   []api.Lack{{CID: damaged[0], For: "/data/a", Missing: 2}},
-			Lost:     []api.Lack{{CID: damaged[0], For: "/data/b", Missing: 1}},
+			Blocks: 42, Bytes: 5 << 20, Damaged: damaged[:1], Repaired: damaged[:1],
+			Mended: []api.Lack{{CID: damaged[0], For: "/data/a", Missing: 2}},
+			Lost:   []api.Lack{{CID: damaged[0], For: "/data/b", Missing: 1}},
 		}
 	})
 }

@@ -53,7 +53,7 @@ func TestRequestsSurviveEncoding(t *testing.T) {
 	roundTrip(t, Explain.Route, Task{Job: job, Name: "a b&c/1"}, "/v1/jobs/"+job.String()+"/story?task=a+b%26c%2F1")
 	roundTrip(t, GetCached.Route, CacheKey{Function: "f", Key: "a/b?"}, "/v1/cache/a%2Fb%3F?function=f")
 	roundTrip(t, Get.Route, Export{CID: job, Path: "/out"}, "/v1/files/"+job.String()+"/get")
-	roundTrip(t, Submit.Route, Submission{JobSpec: api.JobSpec{Name: "n"}, Early: true}, "/v1/jobs?attached=true")
+	roundTrip(t, Submit.Route, Submission{Name: "n", Early: true}, "/v1/jobs?attached=true")
 }
 
 func roundTrip[Q any](t *testing.T, r Route, sent Q, url string) {

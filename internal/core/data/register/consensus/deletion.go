@@ -14,7 +14,7 @@ type Deletion struct {
 }
 
 // NewDeletion returns a Deletion that starts in the epoch c.
-func NewDeletion(env Env, c Config) *Deletion { return &Deletion{rounds: rounds{Env: env, config: c}} }
+func NewDeletion(env Env, c Config) *Deletion { return &Deletion{Env: env, config: c} }
 
 // Tick starts the deletion, and repeats it during a move.
 func (d *Deletion) Tick(now time.Time) []*Call {

@@ -10,7 +10,7 @@ type Probe struct {
 }
 
 // NewProbe returns a Probe that starts in the epoch c.
-func NewProbe(env Env, c Config) *Probe { return &Probe{rounds: rounds{Env: env, config: c}} }
+func NewProbe(env Env, c Config) *Probe { return &Probe{Env: env, config: c} }
 
 // Tick starts the probe.
 func (p *Probe) Tick(now time.Time) []*Call {

@@ -2,6 +2,7 @@ package consensus
 
 import (
 	"errors"
+	"maps"
 	"slices"
 	"time"
 
@@ -31,7 +32,7 @@ type Upkeep struct {
 // NewUpkeep returns an Upkeep for a node's record, whose Config must have replicas.
 func NewUpkeep(env Env, own *Record, view View) *Upkeep {
 	view.Storing = slices.Clone(view.Storing)
-	return &Upkeep{rounds: rounds{Env: env, config: own.Config}, own: own, view: view}
+	return &Upkeep{Env: env, config: own.Config, own: own, view: view}
 }
 
 // Tick starts the upkeep, and handles retries and timeouts.
@@ -75,9 +76,7 @@ func (u *Upkeep) catchUp(now time.Time, status responses) []*Call {
 
 // retire drops this node's earlier epoch once the newest no longer needs it.
 func (u *Upkeep) retire(now time.Time, installed responses) []*Call {
-	for node, r := range installed {
-		u.status[node] = r
-	}
+	maps.Copy(u.status, installed)
 	if !u.config.IsMajority(u.status.count((*Response).votes)) {
 		return u.end(u.noMajority(u.status))
 	}
