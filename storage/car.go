@@ -14,17 +14,12 @@ var ErrCAR = car.ErrCAR
 // WriteCAR writes the DAG under root to w as a CARv1 file with one root. Each block appears once,
 // depth-first, with parents before children and children in link order, so the same DAG always
 // produces the same bytes. The blocks in above are written first. They are the path down to root,
-// for a reader that knows only the top of that path. To write part of a DAG, use [WriteCARBlocks].
+// for a reader that knows only the top of that path.
 //
 // WriteCAR keeps one block and the CIDs already written in memory. Output is buffered, so nothing
 // is written to w if the root is not found.
 func WriteCAR(ctx context.Context, w io.Writer, g Getter, root protocol.CID, above ...protocol.CID) error {
 	return car.WriteCAR(ctx, w, g, root, above...)
-}
-
-// WriteCARBlocks writes a CAR file with one root and only the given blocks, each once.
-func WriteCARBlocks(ctx context.Context, w io.Writer, g Getter, root protocol.CID, blocks []protocol.CID) error {
-	return car.WriteCARBlocks(ctx, w, g, root, blocks)
 }
 
 // ReadCAR stores all blocks of a CARv1 or CARv2 file and returns its roots, whether or not their

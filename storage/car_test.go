@@ -5,15 +5,13 @@ import (
 	"errors"
 	"strings"
 	"testing"
-
-	"github.com/meshnode/meshnode/protocol"
 )
 
 func TestReadCARIntoStore(t *testing.T) {
 	m := newMemory()
 	c := m.add(t, []byte("x"))
 	var file bytes.Buffer
-	ok(t, WriteCARBlocks(t.Context(), &file, m, c, []protocol.CID{c}))
+	ok(t, WriteCAR(t.Context(), &file, m, c))
 	s := open(t, t.TempDir())
 	if _, err := ReadCAR(t.Context(), s, strings.NewReader(strings.TrimSuffix(file.String(), "x")+"y"), nil); !errors.Is(err, ErrMismatch) {
 		t.Errorf("got %v", err)

@@ -215,7 +215,8 @@ func scenario(ts *testscript.TestScript, name string) *localtest.Node {
 	case "unfinished":
 		n.Output, n.Errs["Result"] = nil, node.ErrNotFinished
 	case "incapable":
-		n.Errs["Submit"] = fmt.Errorf("%w: stage \"map\": node %s: it lacks the label \"gpu\" (start it with --label)", node.ErrNoCapableNode, first)
+		err := fmt.Errorf("%w: stage \"map\": node %s: it lacks the label \"gpu\" (start it with --label)", node.ErrNoCapableNode, first)
+		n.Errs["Submit"] = protocol.WithLacks(err, protocol.LackLabel)
 	default:
 		ts.Fatalf("unknown scenario %q", name)
 	}
@@ -227,6 +228,7 @@ func scenario(ts *testscript.TestScript, name string) *localtest.Node {
 func plannedJob(first, second peer.ID) node.Plan {
 	return node.Plan{
 		Tasks: 6, Bytes: 3 << 10, Copies: 2, Mode: protocol.Strict, Unable: "stage \"words\": node " + first.String() + ": exec is not allowed",
+		Lacks: []protocol.Lack{protocol.LackExec},
 		Stages: []node.PlannedStage{
 			{Name: "words", Kind: protocol.MapStage, Tasks: 3, Inputs: []int{0, 1}, Bytes: 3 << 10, Partitions: 2, Combine: "distinct",
 				Steps: []string{"exec:tr ' ' '\x1b'", `keys {"options":["-n"],"bare":true,"partition":0}`, `head {"n":10,"format":""}`}},

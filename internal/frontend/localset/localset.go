@@ -31,8 +31,7 @@ const maxGenerated = 64 << 20
 
 // Node receives file sets.
 type Node interface {
-	// Share stores the file set that fill writes. It returns the zero CID if the mesh has nodes that cannot
-	// use one.
+	// Share stores the file set that fill writes.
 	Share(fill func(*fileset.TarWriter) error) (protocol.CID, error)
 	// Hold returns the part of some content that the node itself has in full, and keeps that until release is
 	// called. After a failure, that part is empty.
@@ -69,7 +68,7 @@ type Sender struct {
 	chunk []byte
 }
 
-// Send stores files as a set. It returns the zero CID if Node.Share does.
+// Send stores files as a set.
 func (s *Sender) Send(files []File) (root protocol.CID, err error) {
 	err = Retry(func() error {
 		links, release := s.hold(files)

@@ -140,7 +140,7 @@ func (p *Plan) Pack(to Destination, warn func(string)) (*Job, error) {
 	if !to.DryRun { // a preview lists all variables
 		job.Spec.Env, job.extraEnv = FitEnv(job.Spec.Env)
 	}
-	if err := job.addTasks(b, e, warn); err != nil {
+	if err := job.addTasks(b, e); err != nil {
 		return nil, err
 	}
 	input, err := to.Bundle.Finish()

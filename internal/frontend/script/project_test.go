@@ -47,11 +47,7 @@ func buildCode(t *testing.T, o Options, code string) (*Job, *shellcmd.Command) {
 	}
 	defer spool.Close()
 	o.Words = []string{"run.sh"}
-	job, err := planAndPack(o, spool, func(text string) {
-		if !strings.Contains(text, "writes no output files") { // the job has no Sharer
-			t.Error(text)
-		}
-	})
+	job, err := planAndPack(o, spool, func(text string) { t.Error(text) })
 	if err != nil {
 		t.Fatal(err)
 	}

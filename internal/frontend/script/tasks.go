@@ -16,7 +16,7 @@ import (
 )
 
 // addTasks stores a variant of the packed command e for each task.
-func (j *Job) addTasks(b *bundle.Bundle, e shellcmd.Command, warn func(string)) error {
+func (j *Job) addTasks(b *bundle.Bundle, e shellcmd.Command) error {
 	o, packed, stage := j.options, j.packed, &j.Spec.Stages[0]
 	known := map[shellcmd.Return]bool{}
 	for i := range o.tasks() {
@@ -36,9 +36,6 @@ func (j *Job) addTasks(b *bundle.Bundle, e shellcmd.Command, warn func(string)) 
 				j.outside = append(j.outside, r)
 				known[r] = true
 			}
-		}
-		if i == 0 && own.Stdout+own.Stderr != "" && !b.HasFileSet() {
-			warn("a worker runs an earlier release, which writes no output files; the output of its tasks is only in their logs")
 		}
 		stage.Pieces = append(stage.Pieces, slices.Clone(packed.Pieces))
 		j.Returns = append(j.Returns, returns)

@@ -4,7 +4,6 @@ import (
 	"bufio"
 	"cmp"
 	"context"
-	"errors"
 	"io"
 
 	"github.com/meshnode/meshnode/api"
@@ -17,7 +16,7 @@ const writeBuffer = 256 << 10
 
 // Node is the node that stores a file set.
 type Node interface {
-	// StoreFileSet is a StoreFunc for a tar file. It fails with api.ErrNoCapableNode if a worker cannot use it.
+	// StoreFileSet is a StoreFunc for a tar file.
 	StoreFileSet(ctx context.Context, r io.Reader) (root protocol.CID, release func(), err error)
 	// HoldStored reports for each root whether the node has all of it, and keeps those until release is called.
 	HoldStored(ctx context.Context, roots []protocol.CID) (held []bool, release func(), err error)
@@ -43,9 +42,6 @@ func (s *FileSet) Share(fill func(*fileset.TarWriter) error) (protocol.CID, erro
 	root, err := writeSet(t, fill)
 	if err != nil {
 		t.Close()
-	}
-	if errors.Is(err, api.ErrNoCapableNode) {
-		return "", nil
 	}
 	return root, err
 }

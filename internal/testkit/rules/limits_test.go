@@ -198,16 +198,16 @@ var limitConstants = map[string]string{
 
 	// The Python package defines these.
 	"A node's cache of Python packages, interpreters, `files` and images": "envcache.maxBytes",
-	"Files of one environment":                                             "envcache.MaxEntries",
-	"Files and directories under one path in `files`":                      "-",   // project_files.MAX_ENTRIES
-	"Files and variables that one cached call reads":                       "-",   // inputs.MAX_INPUTS
-	"A changed attribute of one of a Python program's modules":             "-",   // versions.MAX_ATTRIBUTE
-	"A Python global that no function uses by name":                        "-",   // definitions.MAX_OPTIONAL
-	"Data files of one of a Python program's own packages":                 "-",   // modules.MAX_DATA
-	"Attempts at a Dask graph whose shuffle differs when it is rerun":      "-",   // dask.client._MAX_ATTEMPTS
-	"State of a durable actor, as a pickle":                                "-",   // instance.MAX_STATE
-	"Clients whose last call a durable actor remembers, and their replies": "- -", // record.MAX_CLIENTS, holder.MAX_REPLIES
-	"Clients connected to a durable actor; further ones take turns":        "-",   // channel._MAX_PIPES
+	"Files of one environment": "envcache.MaxEntries",
+	"Files and directories under one path in `files`, or in one package of a job": "-",   // project_files.MAX_ENTRIES
+	"Files and variables that one cached call reads":                              "-",   // inputs.MAX_INPUTS
+	"A changed attribute of one of a Python program's modules":                    "-",   // versions.MAX_ATTRIBUTE
+	"A Python global that no function uses by name":                               "-",   // definitions.MAX_OPTIONAL
+	"Data files of one of a Python program's own packages":                        "-",   // modules.MAX_DATA
+	"Attempts at a Dask graph whose shuffle differs when it is rerun":             "-",   // dask.client._MAX_ATTEMPTS
+	"State of a durable actor, as a pickle":                                       "-",   // instance.MAX_STATE
+	"Clients whose last call a durable actor remembers, and their replies":        "- -", // record.MAX_CLIENTS, holder.MAX_REPLIES
+	"Clients connected to a durable actor; further ones take turns":               "-",   // channel._MAX_PIPES
 
 	"Value of a register": "consensus.MaxValue",
 	"Registers, one for each durable actor, with a replica on one node": "register.maxRegisters",

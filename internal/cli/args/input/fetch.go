@@ -11,7 +11,6 @@ import (
 	"slices"
 
 	"github.com/meshnode/meshnode/api"
-	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/base/location"
 	"github.com/meshnode/meshnode/internal/cli/remote"
 	"github.com/meshnode/meshnode/internal/cli/ui/progress"
@@ -129,7 +128,7 @@ func (f *Fetcher) store(objects []remote.Object, known map[string]protocol.CID) 
 	show, total := progress.New(f.stderr, "downloading"), remote.TotalSize(missing)
 	defer show.Close()
 	counter := progress.Writer(io.Discard, func(done, _ int64) { show.Bytes(done, total) })
-	root, err := NewFileSet(f.ctx, f.node, nil).Share(func(set *fileset.TarWriter) (err error) {
+	return NewFileSet(f.ctx, f.node, nil).Share(func(set *fileset.TarWriter) (err error) {
 		for i, o := range objects {
 			if content := known[o.Name]; content.Defined() {
 				err = set.Link(describe(o), content)
@@ -142,10 +141,6 @@ func (f *Fetcher) store(objects []remote.Object, known map[string]protocol.CID) 
 		}
 		return nil
 	})
-	if err == nil && !root.Defined() {
-		err = cause.WithHint(errors.New("URLs cannot be read while a node runs an earlier release"), "update it, or download the files first")
-	}
-	return root, err
 }
 
 func describe(o remote.Object) shellcmd.File {

@@ -2,7 +2,6 @@ package pythonenv
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"strings"
 
@@ -23,8 +22,6 @@ const (
 	// maxNamed limits the files that a warning names.
 	maxNamed = 10
 )
-
-var errNoSets = errors.New("a worker's release is too old for it; update that node")
 
 // storeTree stores the selected files, and names those that cannot travel.
 func (s *sender) storeTree(ctx context.Context, selection envtree.Selection) ([]protocol.CID, error) {
@@ -94,11 +91,7 @@ func storeSet(ctx context.Context, files *localset.Sender, entries []localset.Fi
 		}
 		release()
 	}
-	set, err := files.Send(entries)
-	if err == nil && !set.Defined() {
-		err = errNoSets
-	}
-	return set, err
+	return files.Send(entries)
 }
 
 // uploadBar shows the uploads of several sets as one. It assumes that the later ones must be read in full.

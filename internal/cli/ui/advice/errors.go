@@ -234,7 +234,7 @@ func Drain(home config.Home, st api.DrainStatus, shown, err error) error {
 	case st.Phase == api.DrainTasks && st.Running > 0:
 		remedy = "wait for the running tasks, or move them to other nodes with: " + home.Command() + " drain --now"
 	case st.Stranded > 0 && st.Short == 0:
-		remedy = "start or add a storing node, update the nodes of an earlier release, or end the actors with ray.kill"
+		remedy = "start or add a storing node, or end the actors with ray.kill"
 	}
 	return cause.WithHint(shown, remedy+", then drain again; "+
 		"or return it to service with: "+home.Command()+" drain --cancel; or leave anyway with: "+home.Command()+" drain --force")

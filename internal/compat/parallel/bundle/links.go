@@ -65,7 +65,7 @@ func (l *listing) followLink(name string, e *entry, below string) bool {
 		l.warn(e.local, "is a link to "+target+", which is left out")
 		return false
 	case intoProject && e.inProject && e.info.Mode().IsRegular():
-		l.warn(e.local, "is sent as a copy of "+target+", because links cannot be sent with --onall, or to a worker of an earlier release")
+		l.warn(e.local, "is sent as a copy of "+target+", because links cannot be sent with --onall")
 	case l.links:
 		e.link = innerLink(e.local, below)
 	}

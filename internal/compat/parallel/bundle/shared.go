@@ -102,8 +102,7 @@ func (b *Bundle) share(r *Rules) error {
 	case b.FileSet.Defined():
 		b.shared = set
 	case err == nil && len(stored) > 0:
-		err = errors.New("files of the shared tree and URLs cannot be sent with --onall, or while a worker runs an earlier release; " +
-			"fetch them first with: meshnode get")
+		err = errors.New("files of the shared tree and URLs cannot be sent with --onall; fetch them first with: meshnode get")
 	}
 	return err
 }
@@ -121,9 +120,6 @@ func (l *listing) checkReadable() error {
 	}
 	return nil
 }
-
-// HasFileSet reports whether the commands share a file set, or would do so if this were not a dry run.
-func (b *Bundle) HasFileSet() bool { return b.shared != nil }
 
 // globTree adds the files that a path in the shared tree selects.
 func (r *Rules) globTree(name string, files map[string]api.FileInfo, warn func(string)) error {
@@ -160,7 +156,7 @@ func (b *Bundle) send(set *listing) (protocol.CID, error) {
 	sender.Index = filetree.OpenIndex("files of " + b.dir)
 	defer sender.Index.Save() // even an interrupted upload has stored files
 	root, err := sender.Send(files)
-	if err != nil || !root.Defined() {
+	if err != nil {
 		return "", err
 	}
 

@@ -51,7 +51,7 @@ type caller[In, Out any] struct {
 }
 
 // byCalls ends every item, or returns the error that ends the map. That is errRefused if a node's function was not made
-// by Adapt, or if a node of an earlier release has values that do not fit in a reply.
+// by Adapt.
 func (m *mapping[In, Out]) byCalls(ctx context.Context) error {
 	client, err := m.connect(ctx)
 	if err != nil {

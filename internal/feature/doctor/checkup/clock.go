@@ -65,7 +65,7 @@ func future(f Future) []Finding {
 	text := fmt.Sprintf("%s of files, keys, pins or locks dated up to %s in the future: a clock is or was wrong",
 		count(f.Names, "record"), formatDuration(f.Ahead))
 	return []Finding{problem("clock", Warn, text, "check the clocks of all members; the data stays readable and writable, "+
-		"but until that time such a key wins over a write made offline, and nodes of earlier releases cannot read it")}
+		"but until that time such a key wins over a write made offline")}
 }
 
 // median returns the median of a sorted list. Of two middle values it picks the one closer to zero.
