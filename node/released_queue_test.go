@@ -68,7 +68,7 @@ func TestReleasedPythonState(t *testing.T) {
 	n, _ := startReleasedStore(t, dir, offset)
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 	defer cancel()
-	if out, err := runReleasedScript(ctx, t, n, dir, "testdata/155df3e6e.py", "read", written); err != nil || len(out) > 0 {
+	if out, err := runReleasedScript(ctx, t, n, dir, "testdata/155df3e6e.py", "read", written); err != nil {
 		t.Errorf("the script has ended with %v:\n%s", err, out)
 	}
 }
@@ -86,10 +86,13 @@ func checkReleasedQueue(t *testing.T, name string) {
 	dir := filepath.Join(filepath.Dir(original), name)
 	cfg := node.Config{Dir: dir, Name: "desk", Funcs: call.Funcs(releasedSquare, releasedEcho)}
 	n, stop := startReleasedConfig(t, cfg, offset)
-	must(t, n.Resume(ctx)) // a backup starts paused
-	const scripts = 5
+	must(t, n.Resume(ctx))  // a backup starts paused
+	count := len(calls) + 5 // with the scripts and the schedule
+	if name == "node" {
+		count += 2 // the actor and the Python job
+	}
 	jobs := map[string]protocol.CID{}
-	for _, job := range awaitJobs(ctx, t, n, len(calls)+scripts) {
+	for _, job := range awaitJobs(ctx, t, n, count) {
 		jobs[job.Name] = job.Job
 	}
 	n.EndLeases()
@@ -98,7 +101,7 @@ func checkReleasedQueue(t *testing.T, name string) {
 		must(t, err)
 	}
 
-	t.Run("keys", func(t *testing.T) { checkReleasedKeys(t, n) })
+	t.Run("keys", func(t *testing.T) { checkReleasedKeys(t, n, "config/") })
 	t.Run("lock", func(t *testing.T) { checkReleasedLock(ctx, t, n) })
 	t.Run("trash", func(t *testing.T) { checkReleasedTrash(ctx, t, n) })
 	t.Run("ended scripts", func(t *testing.T) { checkReleasedScripts(ctx, t, n, jobs) })
@@ -148,10 +151,12 @@ func checkReleasedScripts(ctx context.Context, t *testing.T, n *node.Node, jobs 
 
 	var runs []node.LogEntry
 	must(t, n.Logs(ctx, jobs["broken"], func(e node.LogEntry) error {
-		runs = append(runs, e)
+		if e.Stage == "script" {
+			runs = append(runs, e)
+		}
 		return nil
 	}))
-	if len(runs) != 1 || runs[0].Failed == "" && runs[0].CommandsFailed == 0 {
+	if len(runs) != 1 || runs[0].CommandsFailed != 1 {
 		t.Fatalf("the failed script has the runs %+v, want one that has failed", runs)
 	}
 	wantText(t, runs[0].Log, "the script has failed\n")

@@ -27,7 +27,7 @@ func TestReleasedStore(t *testing.T) {
 	dir, offset := unpackReleasedStore(t, "c9c2f13.tar.gz")
 	checkAll := func(stage string, n *node.Node) {
 		t.Run(stage+"/tree", func(t *testing.T) { checkReleasedTree(t, n) })
-		t.Run(stage+"/keys", func(t *testing.T) { checkReleasedKeys(t, n) })
+		t.Run(stage+"/keys", func(t *testing.T) { checkReleasedKeys(t, n, "") })
 		t.Run(stage+"/pins", func(t *testing.T) { checkReleasedPins(t, n) })
 		t.Run(stage+"/jobs", func(t *testing.T) { checkReleasedJobs(t, n) })
 	}
@@ -169,9 +169,9 @@ func checkReleasedTree(t *testing.T, n *node.Node) {
 	}
 }
 
-func checkReleasedKeys(t *testing.T, n *node.Node) {
+func checkReleasedKeys(t *testing.T, n *node.Node, prefix string) {
 	want := map[string]string{"config/color": "blue", "config/size": "42"}
-	values, err := n.KV().List(t.Context(), "")
+	values, err := n.KV().List(t.Context(), prefix)
 	got := map[string]string{}
 	for _, v := range values {
 		got[v.Key] = string(v.Value)
