@@ -99,7 +99,8 @@ func (c *closure) addType(t *types.TypeName) {
 	for _, obj := range members(t.Type()) {
 		_, isField := obj.(*types.Var)
 		isData := isField && c.module.lookup("node.Config") != types.Object(t)
-		if isWhole || isData || c.shown[obj] || slices.Contains(conventional, obj.Name()) {
+		isUsed := c.shown[obj] || slices.Contains(conventional, obj.Name())
+		if isWhole || isData || isUsed {
 			c.add(name+"."+obj.Name(), obj)
 		}
 	}

@@ -28,7 +28,7 @@ func (m *module) owns(obj types.Object) bool {
 
 func isInternal(path string) bool { return slices.Contains(strings.Split(path, "/"), "internal") }
 
-// lookup resolves a name such as "node/call.Define" or "node.Config.Dir". It returns nil if there is none.
+// lookup resolves a name such as "node/call.Define" or "node.Config.Dir". It returns nil for an unknown name.
 func (m *module) lookup(name string) types.Object {
 	parts := strings.Split(name, ".")
 	pkg := m.public()[parts[0]]

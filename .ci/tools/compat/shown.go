@@ -25,6 +25,7 @@ var pages = []string{
 var implied = []string{
 	// docs/reference/embedding.md and files.md
 	"Node.Drain", "Tree.Restore", "Tree.PlanRestore", "Tree.EmptyTrash", "Tree.RemovePermanently",
+	"TreeFS.Open",
 	// docs/manual/embedding.md, where cfg may also be a node.Config
 	"Config.Resources",
 	// docs/reference/secrets.md
