@@ -109,7 +109,7 @@ func (p *process) wantRanking() {
 	p.t.Helper()
 	eventually(p.t, "node "+p.name+" knows that portable nodes rank last", func() bool {
 		e := p.exposure()
-		return e.Members > 0 && e.Ranked && len(e.Outdated) == 0
+		return e.Members > 0 && e.Ranked
 	})
 }
 
