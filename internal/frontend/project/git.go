@@ -7,6 +7,8 @@ import (
 	"path"
 	"regexp"
 	"strings"
+
+	"github.com/meshnode/meshnode/internal/base/bom"
 )
 
 // Tools store credentials anywhere in a repository's directory and in its configuration. A project therefore sends
@@ -121,7 +123,7 @@ func Sanitize(local string, info fs.FileInfo) (text *string, settings []string, 
 		return new(withoutLogins(string(content))), nil, nil
 	}
 
-	sanitized, settings := sanitizeConfig(string(content))
+	sanitized, settings := sanitizeConfig(bom.Decode(content))
 	return &sanitized, settings, nil
 }
 
@@ -131,10 +133,13 @@ func withoutLogins(text string) string {
 
 // sanitizeConfig returns the known settings of a file in the format of git-config(1), and names those that it has
 // dropped or changed. The names lack their subsections, which may be URLs.
+//
+// The parser of go-git 5 refuses files that git reads, such as one with [remote.origin] or a name in Latin-1. It also
+// turns a key without a value, which means true, into an empty one, which means false.
 func sanitizeConfig(text string) (sanitized string, changed []string) {
 	var out strings.Builder
 	var section, unwrittenHeader string
-	for line := range strings.Lines(continuation.Replace(strings.TrimPrefix(text, "\ufeff"))) {
+	for line := range strings.Lines(continuation.Replace(text)) {
 		line = strings.TrimSpace(line)
 		if header := sectionStart.FindStringSubmatch(line); header != nil {
 			section = header[1]

@@ -18,7 +18,7 @@ from typing import Any, Callable, TypeVar
 
 from .._system.output import report
 from ..errors import MeshError, NotRunningError
-from . import node, request_fields
+from . import node, release
 from .connection import WARN_SECONDS, answers, format_error
 
 # The most bytes of one read for a body, and for a line. What follows a line is copied twice.
@@ -35,9 +35,6 @@ _STARTUP_DELAYS = (0.5, 2, 5)
 
 # A limit in a job's specification that is never reached.
 NO_LIMIT = 1 << 60
-
-# The code of a NodeError if the node lacks the route, because it runs an earlier release.
-NO_ROUTE = "no_route"
 
 # The cause of a NodeError if the nodes that know a job are out of reach. The node's waits outlast that.
 CUT_OFF = "cut_off"
@@ -78,15 +75,6 @@ def directory() -> str:
 def call(path: str, body: Any = None, idle: Idle | None = None) -> Any:
     """Returns a JSON response. The request is a POST if it has a body."""
     return json.loads(b"".join(read(path, body, idle)))
-
-
-def has(path: str) -> bool:
-    """Reports whether the node has a route for POST. Asking with GET has no effect."""
-    try:
-        call(path)
-    except NodeError as e:
-        return e.code != NO_ROUTE
-    return True
 
 
 def stream(path: str, idle: Idle | None = None) -> Iterator[dict[str, Any]]:
@@ -171,18 +159,17 @@ def request(connection: socket.socket, path: str, body: Any = None, idle: Idle |
     """Is like read, on a new connection to the node, which it closes."""
     parts = () if body is None else (json.dumps(body).encode(),)
     with connection:
-        yield from Exchange(connection, idle).request("POST" if parts else "GET", path, parts, body)
+        yield from Exchange(connection, idle).request("POST" if parts else "GET", path, parts)
 
 
 class Upload:
     """A POST whose body is sent in pieces, and whose response is a stream."""
 
-    def __init__(self, connection: socket.socket, path: str, fields: Any = None) -> None:
-        """fields is the JSON value in the path's query, if it has one."""
+    def __init__(self, connection: socket.socket, path: str) -> None:
         self._socket = connection
         self._exchange = Exchange(connection)
         try:
-            self._exchange.begin("POST", path, "Transfer-Encoding: chunked", fields)
+            self._exchange.begin("POST", path, "Transfer-Encoding: chunked")
         except BaseException:
             connection.close()
             raise
@@ -236,17 +223,17 @@ class Exchange:
         self._buffer = bytearray()
         connection.settimeout(_IDLE_SECONDS)
 
-    def request(self, method: str, path: str, body: Sequence[bytes], fields: Any = None) -> Iterator[bytes]:
+    def request(self, method: str, path: str, body: Sequence[bytes]) -> Iterator[bytes]:
         """Sends a request whose body is in parts, and returns the pieces of the response."""
-        self.begin(method, path, f"Content-Length: {sum(map(len, body))}", fields)
+        self.begin(method, path, f"Content-Length: {sum(map(len, body))}")
         self.send(*body)
         return self.response()
 
-    def begin(self, method: str, path: str, framing: str, fields: Any) -> None:
-        """Sends the header, unless the node would ignore a part of fields, the request's JSON value."""
+    def begin(self, method: str, path: str, framing: str) -> None:
+        """Sends the header, unless the node's release is too old."""
         self._route = path.partition("?")[0]
-        request_fields.check(self._route, fields, self._ask)
-        lines = f"{method} {path} HTTP/1.1", "Host: meshnode", "Connection: close", request_fields.STRICT, framing
+        release.check(directory(), self._ask)
+        lines = f"{method} {path} HTTP/1.1", "Host: meshnode", "Connection: close", release.STRICT, framing
         self.send("\r\n".join([*lines, "", ""]).encode())
 
     def send(self, *parts: bytes | bytearray | memoryview) -> None:
@@ -265,8 +252,7 @@ class Exchange:
             text = b"".join(pieces).decode(errors="replace")
             if text.startswith("{"):
                 raise _error(json.loads(text))
-            text = f"the local node answered {self._route} with {text.strip()!r}: update and restart it"
-            raise NodeError(text, NO_ROUTE if status == b"404" else "")
+            raise NodeError(f"the local node answered {self._route} with {text.strip()!r}: update and restart it")
         yield from pieces
 
     def converse(self, message: Any) -> dict[str, Any] | None:
