@@ -106,12 +106,13 @@ func refuseOlderMember(t *testing.T) {
 	nodes := m.startMesh("a", "old")
 	nodes[1].interrupt()
 	m.bin = current
-	a, old := m.update(nodes[0]), m.start("old") // with the binary that it had
+	a := m.update(nodes[0])
+	began := time.Now()
+	old := m.start("old") // with the binary that it had
 
 	a.shows("older (update it)", "peer", "ls")
 	a.shows(adviceToCurrent, "doctor")
 	old.shows(adviceToOld, "doctor")
-	began := time.Now()
 	eventually(t, "the old node is refused several times", func() bool { return old.countLogged(adviceToOld) >= 6 })
 	if took := time.Since(began); took < time.Second || a.countLogged(adviceToCurrent) != 1 {
 		t.Errorf("six refusals took %v, and node a has logged %d of them", took, a.countLogged(adviceToCurrent))
