@@ -20,8 +20,8 @@ import (
 const (
 	// waitingCalls is far more than the nodes keep in memory, so most of the calls are parked.
 	waitingCalls = 5000
-	// callerTimeout ends a caller that hangs. The whole test takes a few minutes on a busy machine.
-	callerTimeout = 20 * time.Minute
+	// callerTimeout ends a caller that hangs. The whole test takes over ten minutes on a busy machine.
+	callerTimeout = 30 * time.Minute
 )
 
 // updateUnderWaitingCalls follows the manual's steps on three nodes, each of which runs a script. In between, it deploys
