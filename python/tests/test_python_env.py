@@ -40,6 +40,28 @@ def write(path: Path, text: str) -> None:
     path.chmod(0o755)
 
 
+class TestLayout(unittest.TestCase):
+    def test_packages_are_where_each_build_looks(self) -> None:
+        program = """if True:
+            import site, sys, sysconfig
+            sysconfig.get_config_vars()  # the file that has them is named for the real flags
+            sys.abiflags, prefix = sys.argv[1:]
+            from meshnode._jobs import command_tree
+            from meshnode._packages.environments import Environment
+            print(site.getsitepackages([prefix])[-1])
+            print(f"{prefix}/{command_tree.SITE}")
+            print(Environment(prefix, sys.executable, []).site)
+        """
+        if sys.version_info < (3, 13):
+            self.skipTest("free-threaded builds are new in Python 3.13")
+        for flags in ("", "t"):
+            with self.subTest(flags), tempfile.TemporaryDirectory() as prefix:
+                output = subprocess.check_output([sys.executable, "-c", program, flags, prefix], text=True)
+                searched, *written = output.splitlines()
+                self.assertTrue(searched.endswith(f"{sys.version_info.minor}{flags}/site-packages"), searched)
+                self.assertEqual(written, [searched] * 2)
+
+
 @unittest.skipUnless(machines.BINARY, "MESHNODE_BIN is not set")
 class TestCommands(unittest.TestCase):
     laptop: Path
