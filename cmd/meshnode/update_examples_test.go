@@ -36,6 +36,14 @@ func releaseSource(t *testing.T, commit string) string {
 	return dir
 }
 
+// testnetHelpers replaces the release's own helpers for a test beside its examples, which import internal packages.
+const testnetHelpers = `package testnet_test
+
+import "github.com/meshnode/meshnode/testnet"
+
+var simulate = testnet.Simulate
+`
+
 // runGoExamples compiles all examples of a release in a module of their own, and runs the Example functions and the
 // programs with a known output. Together they contain every Go block of the release's pages.
 func runGoExamples(t *testing.T, source string) {
@@ -45,6 +53,7 @@ func runGoExamples(t *testing.T, source string) {
 	}
 	module := t.TempDir()
 	copyGoExamples(t, source, module)
+	write(t, filepath.Join(module, "testnet", "helpers_test.go"), testnetHelpers)
 	goCommand := func(args ...string) string {
 		t.Helper()
 		cmd := exec.CommandContext(t.Context(), "go", args...)
