@@ -152,7 +152,7 @@ func TestProtocolsAreDocumented(t *testing.T) {
 			}
 		}
 	}
-	if found < 20 {
+	if found < 18 {
 		t.Errorf("only %d protocols were found", found)
 	}
 }

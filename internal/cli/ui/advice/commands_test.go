@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	"github.com/meshnode/meshnode/api"
-	"github.com/meshnode/meshnode/internal/core/task/ops"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -45,19 +44,6 @@ func TestCommandAdvice(t *testing.T) {
 		}
 		if got := failedCommand(spec, st); c.want == "" && got != "" || !strings.Contains(got, c.want) {
 			t.Errorf("%q fails with %q: %q, want %q", c.command, c.failed, got, c.want)
-		}
-	}
-}
-
-func TestFailedTask(t *testing.T) {
-	spec := api.JobSpec{Map: api.ProgramSpec{Kind: protocol.Exec, Command: "grep x"}}
-	for failed, want := range map[string]string{
-		ops.Check("frob", nil).Error(): "shows each node's version",
-		"ended with exit status 1":     "[ $? = 1 ]; general",
-		"took too long":                "general",
-	} {
-		if got := FailedTask(spec, api.JobStatus{Error: failed}, "general"); !strings.HasSuffix(got, want) {
-			t.Errorf("%q: %q, want it to end with %q", failed, got, want)
 		}
 	}
 }

@@ -229,7 +229,7 @@ func TestAdmissionAndTiming(t *testing.T) {
 	}
 	wantFinding(t, got, Warn, "5 minutes ago", "meshnode invite")
 	h.Strays[1].Err = auth.ErrOlder
-	wantFinding(t, admission(h, noon), Warn, "a release before 0.4.0", "update meshnode there")
+	wantFinding(t, admission(h, noon), Warn, "a release before 0.6.0", "update meshnode there")
 
 	well, ill := alive("a"), dead("d", nil)
 	for name, c := range map[string]struct {
