@@ -32,7 +32,7 @@ func TestSmallRaces(t *testing.T) {
 		"flow-skew-stored,flow-skew": "--scale 0.001" + suitetest.Bin(t),
 	} {
 		s, _ := newSuite("race", "", 0, 1)
-		results := suitetest.JSON[[]suite.Trial](t, s, "--modes allow-exec --nodes 2 --cases "+cases+" "+flags)
+		results := suitetest.JSON[suite.Trials](t, s, "--modes allow-exec --nodes 2 --cases "+cases+" "+flags)
 		var timed []string
 		for _, r := range results {
 			if r.Value(meshName, elapsed) > 0 {

@@ -15,7 +15,7 @@ import (
 )
 
 // Nodes drop copies on each other's word, so all must rank the holders alike. A region therefore records in
-// its marks that its portable nodes rank last, and does so for good.
+// its marks that its portable nodes rank last, and never undoes that.
 
 // rankingTTL bounds the reuse of a ranking, because roles and offline members are learned without notice.
 const rankingTTL = time.Second
@@ -30,7 +30,7 @@ type cachedRanking struct {
 	expires time.Time
 }
 
-// HolderRanking returns the nodes that rank last as holders of data in this region. There are none until that has
+// HolderRanking returns the nodes that rank last as holders of data in this region. It returns nil until that has
 // begun, and while the region has no stationary storing member. The caller must not change the set.
 func (c *Cluster) HolderRanking() scheduler.Portables {
 	if !c.Marks().Of(c.ID()).RanksHolders {
