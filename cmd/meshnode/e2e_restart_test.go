@@ -217,7 +217,7 @@ func TestRestartWithoutOutput(t *testing.T) {
 	}
 }
 
-// TestRestartFromLatestRelease upgrades a node under its script. That release repeats all of its flags.
+// TestRestartFromLatestRelease upgrades a node under its script. The release before it cannot take over.
 func TestRestartFromLatestRelease(t *testing.T) {
 	needs.Time(t, "it builds an earlier release")
 	m := newMachine(t)
@@ -240,7 +240,7 @@ func TestRestartFromLatestRelease(t *testing.T) {
 	}
 
 	earlier := *a
-	earlier.bin = m.bin
+	earlier.bin = earlierBinary(t, refused)
 	earlier.wantRefusal("earlier release")
 	a.finishCounting()
 }
