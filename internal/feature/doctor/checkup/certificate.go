@@ -79,7 +79,7 @@ func versions(h mesh.Health, own string) []Finding {
 	}
 	if len(other) > 0 {
 		out = append(out, problem("version", Warn, firstFew(other)+"; this node has "+own,
-			"a release works with the two before it; install the same version when convenient"))
+			"a release works with the one before it; install the same version when convenient"))
 	}
 	if len(out) == 0 {
 		out = append(out, ok("version", "%s; no live member runs a different version", own))
