@@ -28,7 +28,7 @@ func ReadTOML(path string, v any) error {
 }
 
 // declaresProject reports whether a pyproject.toml describes an environment, and not only the settings of tools. A
-// malformed one counts, so that its installation reports the mistake.
+// malformed one counts up to its mistake, which its installation then reports.
 func declaresProject(path string) bool {
 	if !isRegular(path) {
 		return false
@@ -39,8 +39,8 @@ func declaresProject(path string) bool {
 			UV struct{ Workspace *struct{} }
 		}
 	}
-	err := ReadTOML(path, &file)
-	return err != nil || file.Project != nil || file.Tool.UV.Workspace != nil
+	_ = ReadTOML(path, &file) // a mistake in the settings of a tool must not stop a job
+	return file.Project != nil || file.Tool.UV.Workspace != nil
 }
 
 // replacesSource reports whether Cargo's settings name a mirror.

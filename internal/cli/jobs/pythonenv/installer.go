@@ -186,6 +186,9 @@ func (i *installer) withPixi(context.Context) error {
 }
 
 func (i *installer) withPip(ctx context.Context) error {
+	if err := checkForPip(filepath.Join(i.project, envplan.ProjectFile)); err != nil {
+		return err
+	}
 	return i.whenChanged(func() error {
 		if err := i.run(ctx, "python3", "-m", "venv", i.prefix); err != nil {
 			return err

@@ -34,3 +34,21 @@ func TestUVDownloadsNoInterpreterUnasked(t *testing.T) {
 		}
 	}
 }
+
+func TestProjectThatPipCannotParseIsNamed(t *testing.T) {
+	for text, want := range map[string]string{
+		"\ufeff[project]\n":    "save it as UTF-8 without one",
+		"[project]\nname = \n": "pyproject.toml, line 2: ",
+	} {
+		dir := t.TempDir()
+		if err := os.WriteFile(filepath.Join(dir, "pyproject.toml"), []byte(text), 0o644); err != nil {
+			t.Fatal(err)
+		}
+		for _, name := range []string{"PATH", "HOME", "XDG_CACHE_HOME"} {
+			t.Setenv(name, dir)
+		}
+		if _, err := installProject(t.Context(), dir, nil, t.Output()); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%q: got %v, want %q", text, err, want)
+		}
+	}
+}

@@ -1,8 +1,13 @@
 package pythonenv
 
 import (
+	"fmt"
 	"maps"
+	"os"
 	"slices"
+
+	"github.com/meshnode/meshnode/internal/base/bom"
+	"github.com/meshnode/meshnode/internal/frontend/envplan"
 )
 
 // pyproject is a part of a pyproject.toml. It answers the two questions that uv sync would, and uv pip does not:
@@ -58,4 +63,16 @@ func (d pyproject) spellOut(selection []string) (flags []string) {
 		}
 	}
 	return flags
+}
+
+// checkForPip names the cause if pip could not parse a pyproject.toml, for which pip only prints a traceback.
+func checkForPip(path string) error {
+	content, err := os.ReadFile(path)
+	if err != nil {
+		return nil // pip reports a file that it needs
+	}
+	if bom.Decode(content) != string(content) {
+		return fmt.Errorf("%s starts with a byte order mark, which pip cannot read; save it as UTF-8 without one", path)
+	}
+	return envplan.ReadTOML(path, new(pyproject))
 }

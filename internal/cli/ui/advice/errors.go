@@ -103,7 +103,8 @@ func nodeHint(home config.Home, err error) string {
 	case errors.Is(err, route.ErrStopping), errors.Is(err, localapi.ErrGone):
 		return "accepted jobs continue; if the node was only restarting, repeat the command; otherwise use any other node, or start this one with: " + home.Command() + " start"
 	case errors.Is(err, route.ErrOldNode):
-		return "restart the node, so that it runs this release; accepted jobs continue: " + home.Command() + " stop, and then " + home.Command() + " start"
+		return "to update the node, run " + home.Command() + " stop, keep a copy of its directory, " +
+			"and start it with the same flags as before; accepted jobs continue"
 	case errors.Is(err, api.ErrUnknownJob):
 		return "list the jobs with: " + home.Command() + " job ls"
 	case errors.Is(err, protocol.ErrNotAdmin):
