@@ -41,6 +41,9 @@ type JobList struct {
 	Silent  int `json:"silent"`
 	// SilentRegions counts the other regions that did not answer.
 	SilentRegions int `json:"silent_regions"`
+	// MissingBefore is zero if the list is whole: every live storing node has answered, and the offline ones cannot
+	// hold all copies of a job. Otherwise, the list may lack jobs that started before this time.
+	MissingBefore time.Time `json:"missing_before,omitzero"`
 	// Older estimates the number of jobs that the limit has left out.
 	Older int `json:"older,omitempty"`
 	// Backlog estimates how many of those are waiting calls; see JobQuery.SkipBacklog. It is too low in a region with

@@ -12,10 +12,10 @@ type JobUse string
 
 // The uses of a job.
 const (
-	UseRead   JobUse = ""       // read it; any member's job will do
-	UseDepend JobUse = "depend" // wait for it, or use its files; another's only if no third member uses the name
-	UseEnd    JobUse = "end"    // cancel or remove it; another's only if no third member uses the name
-	UseLoad   JobUse = "load"   // unpickle its record and results; another's only if that member is trusted
+	UseRead   JobUse = ""       // read it or take it over; another's only if no third member uses the name
+	UseDepend JobUse = "depend" // make a job wait for it, or run its files; never another's
+	UseEnd    JobUse = "end"    // cancel or remove it; never another's
+	UseLoad   JobUse = "load"   // unpickle its record and results; like UseRead, if that member is trusted
 	UseEnter  JobUse = "enter"  // connect to it or update it; never another's
 )
 
@@ -30,8 +30,7 @@ type ResolvedJob struct {
 	Note string `json:"note,omitempty"`
 	// Explicit reports that the caller gave MEMBER/NAME, an ID or the start of an ID.
 	Explicit bool `json:"explicit"`
-	// Ambiguous reports that the caller has no known job of this name, and either several members use it or a
-	// node did not answer. UseEnd would fail.
+	// Ambiguous reports that a bare name has led to another member's job, so that UseEnd would fail.
 	Ambiguous bool `json:"ambiguous"`
 	// Trusted reports that the submitter has this node's owner, or a role with which it can already run code in
 	// this node's Python programs. It is set only with UseLoad.

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -88,12 +89,8 @@ func (n *Node) RemoveMember(ctx context.Context, id peer.ID, o RemoveOptions) (R
 		query.Submitter = id
 	}
 	list, err := n.FindJobs(ctx, query)
-	if err != nil {
+	if err := cmp.Or(err, jobquery.CheckWhole(list)); err != nil {
 		r.JobsError = err.Error()
-	} else if list.Cut {
-		r.JobsError = "too many jobs are open for one list"
-	} else if list.Silent+list.SilentRegions > 0 {
-		r.JobsError = "some members did not answer in time"
 	}
 	for _, job := range list.Jobs {
 		if !slices.Contains(members, job.Submitter) {

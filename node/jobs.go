@@ -30,7 +30,8 @@ func (n *Node) Plan(ctx context.Context, spec JobSpec, progress Progress) (Plan,
 }
 
 // Jobs returns the jobs that live members in all regions know, newest first. If they are too many for one
-// list, it returns the newest and ErrInput.
+// list, it returns the newest and ErrInput. If so many nodes are missing that a job may be too, it returns the others
+// and ErrUnreachable.
 func (n *Node) Jobs(ctx context.Context) ([]JobStatus, error) { return n.RecentJobs(ctx, 0) }
 
 // RecentJobs is like Jobs, but returns only the newest limit jobs, at a cost that does not depend on
@@ -40,7 +41,7 @@ func (n *Node) RecentJobs(ctx context.Context, limit int) ([]JobStatus, error) {
 	if err != nil {
 		return nil, err
 	}
-	return jobquery.Whole(list)
+	return list.Jobs, jobquery.CheckWhole(list)
 }
 
 // JobQuery selects jobs. See [api.JobQuery].
@@ -83,7 +84,7 @@ type ResolvedJob = api.ResolvedJob
 
 // ResolveJob returns the job with an ID, a part of one, a name or MEMBER/NAME. A name means this node's
 // newest such job, if it has one, and no job if all of those were removed. ResolveJob fails with
-// ErrUnknownJob, ErrInput and ErrNoAccess.
+// ErrUnknownJob, ErrInput and ErrNoAccess, and with ErrUnreachable if the name may mean a job on missing nodes.
 func (n *Node) ResolveJob(ctx context.Context, text string, use JobUse) (ResolvedJob, error) {
 	return n.features.access.Finder.ResolveFor(ctx, text, use)
 }

@@ -391,6 +391,8 @@ type JobsAnswer struct {
 	More int        `cbor:"17,keyasint,omitempty"` // the number of older jobs not listed
 	// Filtered means that the node has applied JobList.Filter and JobList.After.
 	Filtered bool `cbor:"110,keyasint,omitempty"`
+	// MissingBefore is api.JobList.MissingBefore, in an answer for a whole region.
+	MissingBefore time.Time `cbor:"111,keyasint,omitzero"`
 }
 
 // Bounded implements Answer.

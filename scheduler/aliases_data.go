@@ -137,6 +137,7 @@ const (
 	ItemBlock      = repair.ItemBlock
 	ItemLedger     = repair.ItemLedger
 	RepairGrace    = repair.RepairGrace
+	PortableGrace  = repair.PortableGrace
 	RepairLastCopy = repair.RepairLastCopy
 	RepairRoutine  = repair.RepairRoutine
 )

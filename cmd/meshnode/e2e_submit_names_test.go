@@ -22,26 +22,12 @@ func TestJobNames(t *testing.T) {
 	}
 	write(t, filepath.Join(dir, "job.sh"), "#!/bin/sh\n#SBATCH --dependency=afterok:prep\ntrue\n")
 
-	const several, notOwn = "name one as MEMBER/NAME: b/prep or a/prep", "you have no job named"
-	for command, refusal := range map[string]string{
-		"job status prep": "", "job wait prep": "", "job logs prep": "", "job result prep": "",
-		"job runs prep": "", "job counters prep": "", "job explain prep": "",
-		"fs ln prep /prep": "is not a single file", // it has resolved the name
-
-		"submit --after prep -- true": several, "submit --after-any prep -- true": several,
-		"submit --after-failure prep -- true": several, "submit job.sh": several,
-		"job retry prep": several, "job retry a/prep --after prep": several, "job shell prep -- true": several,
-		"job result prep --files out":          several,
-		"submit --wait --after a/prep -- true": "",
-
-		"job cancel prep": several, "job rm prep": several, "job takeover prep": several,
-		"forward prep 80": notOwn,
-	} {
-		status := 0
-		if refusal != "" {
-			status = 1
-		}
-		c.expect(dir, status, refusal, strings.Fields(command)...)
+	reading := []string{
+		"job status prep", "job wait prep", "job logs prep", "job result prep", "job result prep --files out",
+		"job runs prep", "job counters prep", "job explain prep",
+	}
+	for _, command := range append(reading, "fs ln prep /prep", "job takeover prep") {
+		c.expect(dir, 1, "name one as MEMBER/NAME: b/prep or a/prep", strings.Fields(command)...)
 	}
 
 	b.must("job", "rm", "prep")
@@ -50,21 +36,17 @@ func TestJobNames(t *testing.T) {
 	m.meets(a, b, c)
 	b.expect(dir, 1, "was removed; for another member's job, use a/prep", "job", "rm", "prep")
 
-	endingOthersJobAsks(t, a, c, dir)
-}
-
-func endingOthersJobAsks(t *testing.T, owner, admin *process, dir string) {
-	owner.expect(dir, 0, "", "submit", "--name", "long", "--", "sleep 600")
-	declined := admin.onTerminal(dir, "job", "cancel", "long")
-	declined.press("", `cancel another member's job "long"?`)
-	declined.press("\n", "did not cancel")
-	declined.exits(1)
-	admin.expect(dir, 0, "cancelled", "job", "cancel", "long") // as in a script
-
-	agreed := admin.onTerminal(dir, "job", "rm", "prep")
-	agreed.press("", `remove another member's job "prep"?`)
-	agreed.press("y\n", "removed 1 job")
-	agreed.exits(0)
-
-	admin.onTerminal(dir, "job", "rm", "a/long").exits(0)
+	for _, command := range reading {
+		c.expect(dir, 0, "which a submitted", strings.Fields(command)...)
+	}
+	for _, command := range []string{
+		"submit --after prep -- true", "submit --after-any prep -- true", "submit --after-failure prep -- true",
+		"submit job.sh", "job retry prep", "job retry a/prep --after prep", "job shell prep -- true",
+		"job cancel prep", "job rm prep", "job rm prep --yes",
+	} {
+		c.expect(dir, 1, "for another member's job, use a/prep", strings.Fields(command)...)
+	}
+	c.expect(dir, 1, "you have no job named", "forward", "prep", "80")
+	c.expect(dir, 0, "", "submit", "--wait", "--after", "a/prep", "--", "true")
+	c.expect(dir, 0, "removed 1 job", "job", "rm", "a/prep")
 }

@@ -8,7 +8,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/jobs/result"
@@ -134,13 +133,7 @@ meshnode job result JOB --node laptop --files other`,
 			out.Remote = &x.remote
 			return cmp.Or(out.Check(), out.CheckBucket(x.ctx))
 		},
-		onNode: func(x *invocation) error {
-			use := api.UseRead
-			if out.Files != "" {
-				use = api.UseDepend
-			}
-			return onJob(use, withEndReport(fetch))(x)
-		},
+		onNode: reportOnJob(fetch),
 	})
 	cmd.Flags().StringVarP(&out.Path, "out", "o", "", "file for the result, local, mesh:/PATH or s3://; with --parts, a new folder")
 	cmd.Flags().BoolVar(&out.Parts, "parts", false, "write one file per partition: part-00000, part-00001, ...")

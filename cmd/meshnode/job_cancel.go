@@ -30,8 +30,8 @@ retry, and job result --files fetches what a stopped script had written. If one 
 cannot be cancelled, the others still are, and the exit status is 1.
 
 Instead of JOB, --mine, --state and --name select among your own open jobs, as in job ls.
-They are listed, and you must confirm on a terminal or give --yes. A terminal also asks
-first if a bare name means another member's job; MEMBER/NAME avoids that question.`,
+They are listed, and you must confirm on a terminal or give --yes. Another member's job
+needs MEMBER/NAME or its ID.`,
 		example: `meshnode job cancel JOB
 meshnode job cancel train evaluate
 meshnode job cancel sweep --task 17
@@ -119,8 +119,8 @@ The job's submitter and any admin may remove it. Cancel a running job first. If 
 cannot be removed, the others still are, and the exit status is 1.
 
 Instead of JOB, --mine, --state and --name select among your own ended jobs, as in job ls.
-They are listed, and you must confirm on a terminal or give --yes. A terminal also asks
-first if a bare name means another member's job; MEMBER/NAME avoids that question.`,
+They are listed, and you must confirm on a terminal or give --yes. Another member's job
+needs MEMBER/NAME or its ID.`,
 		example: `meshnode job rm train
 meshnode job rm train train-retry1 && meshnode gc --all
 meshnode job rm --state failed,cancelled --yes`,

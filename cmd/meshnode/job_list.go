@@ -18,6 +18,7 @@ import (
 	"github.com/meshnode/meshnode/internal/base/quantity"
 	"github.com/meshnode/meshnode/internal/base/termtext"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
+	"github.com/meshnode/meshnode/internal/core/job/jobquery"
 	"github.com/meshnode/meshnode/internal/core/job/overview"
 	"github.com/meshnode/meshnode/internal/frontend/starttime"
 	"github.com/meshnode/meshnode/internal/server/localapi/route"
@@ -141,23 +142,9 @@ func warnOfGaps(x *invocation, list node.JobList) {
 	if list.Cut {
 		fmt.Fprintln(x.stderr, "meshnode: warning: the list is too long and lacks the oldest jobs; narrow it with --mine or --state")
 	}
-	if missing := uncovered(list); missing != "" {
+	if missing := jobquery.Uncovered(list); missing != "" {
 		fmt.Fprintf(x.stderr, "meshnode: warning: the list may be incomplete: %s; see: %s peer ls\n", missing, x.Command())
 	}
-}
-
-// uncovered describes the members that a list does not cover, or returns "".
-func uncovered(list node.JobList) string {
-	var parts []string
-	add := func(count int, noun, state string) {
-		if count > 0 {
-			parts = append(parts, quantity.Count(count, noun)+state)
-		}
-	}
-	add(list.Offline, "member", " offline")
-	add(list.Silent, "member", " not answering")
-	add(list.SilentRegions, "region", " not answering")
-	return strings.Join(parts, ", ")
 }
 
 // maxWaitingShown is the length to which a table cuts the reason for a wait.

@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"errors"
-	"fmt"
 	"os"
 
 	"github.com/meshnode/meshnode/api"
@@ -11,8 +10,6 @@ import (
 	"github.com/meshnode/meshnode/internal/cli/args/resolve"
 	"github.com/meshnode/meshnode/internal/cli/jobs/submit"
 	"github.com/meshnode/meshnode/internal/cli/ui/advice"
-	"github.com/meshnode/meshnode/internal/cli/ui/render"
-	"github.com/meshnode/meshnode/internal/core/job/jobname"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -47,13 +44,10 @@ func withEndReport(report jobAction) jobAction {
 }
 
 // changeJobs calls do to cancel, remove or take over the job of each argument. It returns the last error and prints
-// the others. Verb names the change for confirmOthersJob, and is empty if the change destroys nothing.
-func changeJobs(x *invocation, verb string, do func(text string, job protocol.CID) error) (failed error) {
+// the others.
+func changeJobs(x *invocation, use api.JobUse, do func(text string, job protocol.CID) error) (failed error) {
 	for _, text := range x.args {
-		found, err := x.findJob(text, api.UseEnd)
-		if err == nil && verb != "" {
-			err = x.confirmOthersJob(verb, text, found)
-		}
+		found, err := x.findJob(text, use)
 		if err == nil {
 			err = do(text, found.Job)
 		}
@@ -65,23 +59,6 @@ func changeJobs(x *invocation, verb string, do func(text string, job protocol.CI
 		}
 	}
 	return failed
-}
-
-// confirmOthersJob fails if a bare name has led to another member's job, and the user at a terminal does not agree.
-// Without a terminal it asks nothing, because a user's second machine may have no owner, and its scripts must work.
-func (x *invocation) confirmOthersJob(verb, text string, found api.ResolvedJob) error {
-	if !render.CanConfirm(x.in, os.Stderr) {
-		return nil
-	}
-	self, err := x.node.Status(x.ctx)
-	if err != nil || !jobname.IsOthersByBareName(found, text, self.Owner()) {
-		return err
-	}
-	if render.Confirm(x.ctx, x.in, os.Stderr, fmt.Sprintf("%s another member's job %q?", verb, text)) {
-		return nil
-	}
-	return cause.WithHint(fmt.Errorf("did not %s another member's job %q", verb, text),
-		"to do so without a question, name it as MEMBER/NAME, or by its ID")
 }
 
 // nameJobsInHint makes an error's hint call jobs by their names. A hint for another node keeps their IDs.
@@ -96,8 +73,8 @@ func (x *invocation) nameJobsInHint(err error) error {
 // findJob resolves a job's name or ID.
 func (x *invocation) findJob(text string, use api.JobUse) (api.ResolvedJob, error) {
 	found, err := resolve.FindJob(x.ctx, x.node, text, use, os.Stderr)
-	if err != nil {
-		return api.ResolvedJob{}, cause.WithHint(err, "list the jobs with: "+x.Command()+" job ls")
+	if err != nil && !errors.Is(err, api.ErrUnreachable) {
+		err = cause.WithHint(err, "list the jobs with: "+x.Command()+" job ls")
 	}
-	return found, nil
+	return found, err
 }

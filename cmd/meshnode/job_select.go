@@ -100,10 +100,7 @@ func (c *jobChange) check(x *invocation) error { return c.selection.check(x) }
 func (c *jobChange) apply(x *invocation, do func(text string, job protocol.CID) error) error {
 	if len(x.args) > 0 {
 		c.hasBegun = true
-		if c.yes {
-			return changeJobs(x, "", do)
-		}
-		return changeJobs(x, c.verb, do)
+		return changeJobs(x, api.UseEnd, do)
 	}
 
 	found, err := c.find(x)
@@ -129,6 +126,9 @@ func (c *jobChange) apply(x *invocation, do func(text string, job protocol.CID) 
 	if err == nil && found.Cut {
 		return cause.WithHint(errors.New("there are too many jobs for one list, so older ones may remain"),
 			"run the command again; if it finds none, narrow it with --state, or with a name that has no wildcard")
+	}
+	if gap := jobquery.CheckWhole(found); err == nil && gap != nil {
+		return fmt.Errorf("there may be more jobs to %s: %w", c.verb, gap)
 	}
 	return err
 }

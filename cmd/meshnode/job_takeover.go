@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/base/termtext"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
@@ -31,7 +32,7 @@ is 1.`,
 		json:    true,
 		onNode: func(x *invocation) error {
 			taken := []route.SubmitReply{}
-			failed := changeJobs(x, "", func(text string, job protocol.CID) error {
+			failed := changeJobs(x, api.UseRead, func(text string, job protocol.CID) error {
 				if err := route.TakeOver.Call(x.ctx, x.node, job); err != nil {
 					return explainTakeOver(x, text, job, err)
 				}

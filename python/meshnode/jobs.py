@@ -75,9 +75,10 @@ def attach(name_or_id: str) -> Job:
         job = meshnode.attach("sweep")
         print(job.status())
 
-    A name selects this node's newest job with that name, or else another member's. MEMBER/NAME and a
-    prefix of an ID work too. Results are unpickled, so a member that has only the role submit must be
-    named in one of these two ways. It raises UnknownJobError if no job matches.
+    A name selects this node's newest job with that name, or else that of the only other member
+    who has one. MEMBER/NAME and a prefix of an ID work too. Canceling another member's job needs one
+    of these two, and so does a member that has only the role submit, since results are unpickled.
+    It raises UnknownJobError if no job matches.
     """
     if not isinstance(name_or_id, str):
         raise TypeError(f"attach takes the name or ID of a job, not {name_or_id!r}")

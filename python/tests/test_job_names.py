@@ -53,14 +53,15 @@ class TestJobNames(MeshTest):
         self.assertEqual(output, ["['laptop']", "['box1']", "['guest']"])
         self.assertIn('"guest/a & b" is newer', self.notes)
 
-        output = self.run_on("box2", "results('a & b'); show(meshnode.attach('a & b').cancel)")
-        self.assertEqual(output, ["['box1']", "MeshError"])
+        output = self.run_on("box2", "results('a & b', 'box1/a & b')")
+        self.assertEqual(output, ["UnknownJobError", "['box1']"])
         for verb in ("cancel", "rm"):
             refused = self.command("job", verb, "a & b")
             self.assertEqual(refused.returncode, 1)
             self.assertIn("'box1/a & b'", refused.stderr)
         self.assertEqual(self.command("job", "rm", "box1/a & b").returncode, 0)
-        self.assertEqual(self.run_on("box2", "results('a & b')"), ["['laptop']"])
+        output = self.run_on("box2", "results('a & b'); show(meshnode.attach('a & b').cancel)")
+        self.assertEqual(output, ["['laptop']", "MeshError"])
 
         [error] = self.run_on("box1", "try: meshnode.attach('a & b')\nexcept meshnode.UnknownJobError as e: print(e)")
         self.assertIn("was removed", error)

@@ -1,6 +1,7 @@
 package sent
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -8,6 +9,7 @@ import (
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/base/termtext"
+	"github.com/meshnode/meshnode/internal/core/job/jobquery"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -57,7 +59,7 @@ func latestRetry(ctx context.Context, node retrySource, first api.JobStatus) (ap
 	for i := 0; i < min(len(all), maxAttempts); i++ {
 		retried := all[i].Job
 		list, err := node.FindJobs(ctx, api.JobQuery{RetryOf: retried})
-		if err != nil {
+		if err := cmp.Or(err, jobquery.CheckNewer(list, all[i])); err != nil {
 			return first, fmt.Errorf("looking for earlier retries: %w", err)
 		}
 		for _, st := range list.Jobs {

@@ -38,7 +38,7 @@ func handleJobs(mux *http.ServeMux, n *node.Node) {
 		if err != nil {
 			return nil, err
 		}
-		return jobquery.Whole(list)
+		return list.Jobs, jobquery.CheckWhole(list)
 	})
 	route.ResolveJob.Handle(mux, func(ctx context.Context, q route.JobName) (api.ResolvedJob, error) {
 		return n.ResolveJob(ctx, q.Job, api.JobUse(q.Use))

@@ -51,6 +51,7 @@ type meshView struct {
 	Findings []api.Finding     `json:"findings"` // null until known
 	Jobs     []api.JobStatus   `json:"jobs"`     // null until known
 	More     int               `json:"more"`     // number of older jobs omitted
+	Partial  bool              `json:"partial"`  // jobs may be missing, because nodes are
 	Left     map[string]string `json:"left"`     // estimated time remaining, by job
 	Moves    []Move            `json:"moves"`    // recent task transfers between nodes
 	Silent   string            `json:"silent"`   // why the node is not responding, or ""
@@ -86,6 +87,7 @@ func (s *server) mesh(r *http.Request) (any, error) {
 		v.Findings, _, _ = s.checkup.latest(ctx, s.querier) // null means unknown
 		list, _, _ := s.jobs.latest(ctx, s.querier)
 		v.Jobs = list.Jobs
+		v.Partial = !list.MissingBefore.IsZero()
 		v.More = list.Older
 		s.addActivity(ctx, &v)
 	}

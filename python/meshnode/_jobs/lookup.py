@@ -10,8 +10,9 @@ from __future__ import annotations
 import urllib.parse
 
 from .._client import api
+from .._client.times import timestamp
 from .._system.output import report_once
-from ..errors import UnknownJobError
+from ..errors import MeshError, UnknownJobError
 from .attempt import Attempt
 from .resolving import Found, resolve
 
@@ -44,12 +45,19 @@ def later(known: list[Attempt]) -> list[Attempt]:
     chain = list(known)
     while True:
         wanted = title(known[-1].header["name"], chain[-1].number + 1)
-        # The newest comes first.
-        jobs = api.call("/v1/jobs?" + urllib.parse.urlencode({"name": wanted}))
-        following = _following(chain, [job["job"] for job in jobs])
+        following = _following(chain, _jobs_after(chain[-1], wanted))
         if following is None:
             return chain[len(known) :]
         chain.append(following)
+
+
+def _jobs_after(attempt: Attempt, name: str) -> list[str]:
+    """Returns the jobs of a name, newest first. It raises MeshError if one that is newer than an attempt may be missing."""
+    found = api.call("/v1/regions/jobs?" + urllib.parse.urlencode({"name": name}))
+    gap = found.get("missing_before")
+    if gap and timestamp(attempt.status()["started"] or "") <= timestamp(gap):
+        raise MeshError(f"job {attempt.id} may have a retry on nodes that are out of reach: see meshnode peer ls")
+    return [job["job"] for job in found["jobs"]]
 
 
 def _following(chain: list[Attempt], candidates: list[str]) -> Attempt | None:

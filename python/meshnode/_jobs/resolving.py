@@ -45,17 +45,15 @@ def resolve(text: str) -> Found:
 
 
 def ambiguous_cancel(name: str) -> MeshError:
-    """Returns the error for canceling a job whose name was ambiguous."""
-    return MeshError(
-        f"several other members have a job named {name!r}, or a node that did not answer may have one of yours: "
-        "to cancel one, attach MEMBER/NAME or its ID"
-    )
+    """Returns the error for canceling another member's job that was attached by its bare name."""
+    return MeshError(f"the job named {name!r} is another member's: to cancel it, attach MEMBER/NAME or its ID")
 
 
 def _unknown(text: str, reason: str = "") -> UnknownJobError:
     import difflib  # imported late, since every query and job would wait for it
 
-    names = {job["name"] for job in api.call(f"/v1/jobs?limit={_SUGGESTED_AMONG}") if job.get("items")}
+    recent = api.call(f"/v1/regions/jobs?limit={_SUGGESTED_AMONG}")["jobs"]
+    names = {job["name"] for job in recent if job.get("items")}
     if reason and text in names:  # the node has refused another member's job, and says how to name it
         return UnknownJobError(reason)
     close = "".join(f"did you mean {name!r}? " for name in difflib.get_close_matches(text, names, 1))

@@ -6,11 +6,9 @@ glob without notice. These pass on all other errors. Nothing is cached.
 
 from __future__ import annotations
 
-import datetime
 import errno
 import glob
 import os
-import re
 import stat
 from collections.abc import Iterator
 from typing import Any
@@ -18,6 +16,7 @@ from typing import Any
 from fsspec import AbstractFileSystem
 from fsspec.utils import stringify_path
 
+from .._client.times import timestamp
 from . import tree
 
 Info = dict[str, Any]
@@ -25,25 +24,14 @@ Info = dict[str, Any]
 _TYPES = {"file": ("file", stat.S_IFREG), "folder": ("directory", stat.S_IFDIR)}
 _LINK = "link", stat.S_IFLNK
 
-# Before Python 3.11, fromisoformat accepts neither nanoseconds nor "Z".
-_TIME = re.compile(r"(.{19})(\.\d+)?(.*)")
-
 
 def describe(entry: tree.Entry, name: str) -> Info:
     """Returns an entry in the form of fsspec."""
     kind, bits = _TYPES.get(entry["kind"], _LINK)
     info = {"name": name, "type": kind, "size": entry["size"], "mode": bits | entry["mode"]}
-    info.update(mtime=_timestamp(entry["mod_time"]), islink=kind == "link")
+    info.update(mtime=timestamp(entry["mod_time"]), islink=kind == "link")
     info.update({key: entry[key] for key in ("cid", "copies", "spread", "target") if key in entry})
     return info
-
-
-def _timestamp(text: str) -> float:
-    match = _TIME.fullmatch(text)
-    if match is None or text.startswith("000"):  # the root has no time until it changes
-        return 0.0
-    whole = datetime.datetime.fromisoformat(match[1] + match[3].replace("Z", "+00:00"))
-    return whole.timestamp() + float(match[2] or 0)
 
 
 def _followed(entry: tree.Entry) -> tree.Entry:

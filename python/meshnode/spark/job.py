@@ -50,7 +50,7 @@ class Job:
         self.name = name
         self.folder = folder  # of the private node, if there is one
         self._program = described
-        self._ambiguous = False  # whether attach chose between the jobs of several other members
+        self._ambiguous = False  # whether attach found another member's job by its bare name
         self._status: dict[str, Any] = {}
 
     def __repr__(self) -> str:

@@ -185,7 +185,8 @@ func (f *follower) confirm(ctx context.Context, runs []protocol.TaskRun) []proto
 	}
 	q := &protocol.JobRef{Job: f.state.Job, New: &protocol.NewRuns{Stage: f.stage, Have: others}, Live: true}
 	successes, live := map[protocol.Key]protocol.TaskRun{}, map[protocol.Key]bool{}
-	for _, a := range cluster.AskAll(ctx, f.cluster, coordinators, protocol.RunsCall, q, rpc.CallWait, func(*protocol.RunsAnswer) bool { return true }) {
+	never := func(*protocol.RunsAnswer) bool { return false } // the slowest coordinator may have the success
+	for _, a := range cluster.AskAll(ctx, f.cluster, coordinators, protocol.RunsCall, q, rpc.CallWait, never) {
 		for _, r := range a.Runs {
 			if !hasFailed(r) {
 				successes[r.Task] = r

@@ -3,8 +3,8 @@ package client
 import (
 	"cmp"
 	"context"
-	"maps"
 	"slices"
+	"time"
 
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
@@ -53,18 +53,18 @@ func (c *Client) ListWithRemoved(ctx context.Context, q jobquery.Query) (list ap
 	list.Older = max(0, newest.total()-len(list.Jobs))
 	list.Offline = len(c.offline())
 	q.Apply(&list)
-	return list, removed, nil
+	return list, removed, ctx.Err()
 }
 
-// addOpen adds the open jobs that a query selects to found. It records in gaps what it has missed or skipped.
-func (c *Client) addOpen(ctx context.Context, q jobquery.Query, found jobSet, gaps *api.JobList) {
+// addOpen adds the open jobs that a query selects to found. It records in list what it has missed or skipped.
+func (c *Client) addOpen(ctx context.Context, q jobquery.Query, found jobSet, list *api.JobList) {
 	q.Filter.Phases = protocol.PhaseOpen
 	q.Limit = 0
 	asked := q.Filter
-	if q.SkipBacklog || gaps.Cut { // a backlog would only fill another list
+	if q.SkipBacklog || list.Cut { // a backlog would only fill another list
 		q.Filter.SkipBacklog = true
 	}
-	for _, st := range c.lister.find(ctx, q, gaps).found {
+	for _, st := range c.lister.find(ctx, q, list).found {
 		found.add(st)
 	}
 	if q.Filter.SkipBacklog == asked.SkipBacklog {
@@ -77,7 +77,7 @@ func (c *Client) addOpen(ctx context.Context, q jobquery.Query, found jobSet, ga
 			listed++
 		}
 	}
-	gaps.Backlog = max(0, c.lister.count(ctx, asked)-listed)
+	list.Backlog = max(0, c.lister.count(ctx, asked)-listed)
 }
 
 // lister gathers pages of jobs from the nodes of all regions, and serves this node's pages. It keeps no
@@ -86,17 +86,23 @@ type lister struct {
 	changes changeLog
 	cluster *cluster.Cluster
 	local   Local
+	started time.Time // a member that this node has never seen went offline before then
 }
 
-// find scans all regions, and records in gaps what the scan has missed.
-func (l *lister) find(ctx context.Context, q jobquery.Query, gaps *api.JobList) *scan {
+// find scans all regions, and records in list what the scan has missed.
+func (l *lister) find(ctx context.Context, q jobquery.Query, list *api.JobList) *scan {
 	here, elsewhere := l.region(ctx), l.otherRegions(ctx)
 	s := &scan{query: q, sources: []*jobSource{here, elsewhere}}
 	if !s.run() {
-		gaps.Cut = true
+		list.Cut = true
 	}
-	gaps.Silent = max(gaps.Silent, here.silent)
-	gaps.SilentRegions = max(gaps.SilentRegions, elsewhere.silent)
+	list.Silent = max(list.Silent, here.missed.silent)
+	list.SilentRegions = max(list.SilentRegions, elsewhere.missed.silent)
+
+	all := gaps{before: list.MissingBefore}
+	all.add(here.missed)
+	all.add(elsewhere.missed)
+	list.MissingBefore = all.before
 	return s
 }
 
@@ -105,24 +111,6 @@ func (l *lister) count(ctx context.Context, filter protocol.JobFilter) int {
 	here := l.region(ctx)
 	here.next(filter, 1)
 	return here.total
-}
-
-// region returns the live members of this region as a source.
-func (l *lister) region(ctx context.Context) *jobSource {
-	return &jobSource{ask: func(q protocol.JobList) ([]*protocol.JobsAnswer, int) {
-		alive := l.cluster.Alive()
-		always := func(*protocol.JobsAnswer) bool { return true }
-		return cluster.AskAll(ctx, l.cluster, alive, protocol.JobsCall, &q, cluster.BroadcastWait, always), len(alive)
-	}}
-}
-
-// otherRegions returns a source in which one node answers for each other region.
-func (l *lister) otherRegions(ctx context.Context) *jobSource {
-	return &jobSource{ask: func(q protocol.JobList) ([]*protocol.JobsAnswer, int) {
-		q.Wide = true
-		answers := cluster.AskRegions(ctx, l.cluster, protocol.JobsCall, &q)
-		return slices.Collect(maps.Values(answers)), len(l.cluster.RegionContacts())
-	}}
 }
 
 // Stalled returns the jobs of this region in which nothing runs, and its services and schedules. It asks
@@ -153,24 +141,27 @@ func (l *lister) serveList(ctx context.Context, _ peer.ID, asked *protocol.JobLi
 	q.Limit = min(cmp.Or(q.Limit, protocol.MaxJobsListed), protocol.MaxJobsListed)
 	var jobs []protocol.JobState
 	var more int
+	var missed gaps
 	switch {
 	case q.Idle:
 		jobs = l.local.Stalled(ctx)
 		jobs = jobs[min(q.From, len(jobs)):]
 	case q.Wide:
-		jobs, more = l.listRegion(ctx, &q)
+		jobs, more, missed = l.listRegion(ctx, &q)
 	default:
 		jobs, more = l.local.List(ctx, &q)
 	}
 
 	page := fit(jobs[:min(q.Limit, len(jobs))])
 	more += len(jobs) - len(page)
-	return &protocol.JobsAnswer{Jobs: page, More: more, Filtered: !q.Idle}, ctx.Err() // a timeout leaves the page empty
+	a := &protocol.JobsAnswer{Jobs: page, More: more, Filtered: !q.Idle, MissingBefore: missed.before}
+	return a, ctx.Err() // a timeout leaves the page empty
 }
 
 // listRegion is like Local.List for the whole region, but may return more than a page.
-func (l *lister) listRegion(ctx context.Context, q *protocol.JobList) (jobs []protocol.JobState, more int) {
-	s := &scan{query: jobquery.Query{Filter: *q.Selection(), Limit: q.Limit}, after: q.After, sources: []*jobSource{l.region(ctx)}}
+func (l *lister) listRegion(ctx context.Context, q *protocol.JobList) (jobs []protocol.JobState, more int, missed gaps) {
+	here := l.region(ctx)
+	s := &scan{query: jobquery.Query{Filter: *q.Selection(), Limit: q.Limit}, after: q.After, sources: []*jobSource{here}}
 	skip := 0
 	if q.After == nil {
 		skip = min(q.From, maxListed)
@@ -182,7 +173,7 @@ func (l *lister) listRegion(ctx context.Context, q *protocol.JobList) (jobs []pr
 	for _, st := range found[min(skip, len(found)):] {
 		jobs = append(jobs, *st)
 	}
-	return jobs, s.total() - s.live
+	return jobs, s.total() - s.live, here.missed
 }
 
 // fit returns as many of the jobs as fit in one response.

@@ -3,11 +3,9 @@ package client
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"iter"
 
 	"github.com/meshnode/meshnode/api"
-	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/core/job/jobquery"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -21,7 +19,6 @@ func (c *Client) Pages(ctx context.Context, filter protocol.JobFilter) iter.Seq2
 			return
 		}
 
-		offline := len(c.cluster.AllStoring()) - len(c.cluster.Storing()) // one that leaves later counts as silent
 		region, seen := c.lister.region(ctx), map[protocol.CID]bool{}
 		for !region.done {
 			s := &scan{query: jobquery.Query{Filter: filter, Limit: protocol.MaxJobsListed - 1}, after: region.horizon, sources: []*jobSource{region}}
@@ -38,19 +35,9 @@ func (c *Client) Pages(ctx context.Context, filter protocol.JobFilter) iter.Seq2
 				return
 			}
 		}
-		if err := c.checkGaps(ctx, offline+region.silent); err != nil {
+		list := api.JobList{Offline: len(c.offline()), Silent: region.missed.silent, MissingBefore: region.missed.before}
+		if err := cmp.Or(ctx.Err(), c.group.Err(), jobquery.CheckWhole(list)); err != nil {
 			yield(nil, err)
 		}
 	}
-}
-
-// checkGaps fails if a list may lack a job, because all nodes with a copy are offline or have not responded.
-func (c *Client) checkGaps(ctx context.Context, missing int) error {
-	if err := cmp.Or(ctx.Err(), c.group.Err()); err != nil {
-		return err
-	}
-	if missing < min(len(c.cluster.AllStoring()), protocol.DefaultCopies) {
-		return nil
-	}
-	return cause.Reword(api.ErrUnreachable, fmt.Sprintf("the list may be incomplete, because %d nodes are offline or did not respond in time", missing))
 }

@@ -31,18 +31,18 @@ func cursorOf(st *protocol.JobState) protocol.JobCursor { return st.Brief().Curs
 // jobSource pages through the lists of several nodes in step. Until it is done, every node that answers has listed
 // all of its selected jobs from the newest to the horizon.
 type jobSource struct {
-	ask func(protocol.JobList) (answers []*protocol.JobsAnswer, asked int)
+	ask func(protocol.JobList) ([]*protocol.JobsAnswer, gaps)
 
 	horizon *protocol.JobCursor
 	done    bool
 
-	silent int // the most nodes that did not answer one request
+	missed gaps
 	total  int // the most selected jobs that one node has announced
 }
 
 func (s *jobSource) request(q protocol.JobList) []*protocol.JobsAnswer {
-	answers, asked := s.ask(q)
-	s.silent = max(s.silent, asked-len(answers))
+	answers, missed := s.ask(q)
+	s.missed.add(missed)
 	return answers
 }
 
@@ -71,7 +71,7 @@ func (s *jobSource) next(filter protocol.JobFilter, size int) []*protocol.JobsAn
 
 // dissent returns the views that the filter hides of the jobs in filter.Dissent.
 func (s *jobSource) dissent(filter protocol.JobFilter) (answers []*protocol.JobsAnswer) {
-	rest := jobSource{ask: func(q protocol.JobList) ([]*protocol.JobsAnswer, int) { return s.request(q), 0 }}
+	rest := jobSource{ask: func(q protocol.JobList) ([]*protocol.JobsAnswer, gaps) { return s.request(q), gaps{} }}
 	for page := 0; !rest.done && page < maxListPages; page++ {
 		answers = append(answers, rest.next(filter, len(filter.Dissent))...)
 	}

@@ -49,8 +49,8 @@ func TestFiltersApplyToMergedViews(t *testing.T) {
 	} {
 		q, err := jobquery.Parse(c.query)
 		jobtest.Must(t, err)
-		ask := func(q protocol.JobList) ([]*protocol.JobsAnswer, int) {
-			return []*protocol.JobsAnswer{stale.answer(q), current.answer(q)}, 2
+		ask := func(q protocol.JobList) ([]*protocol.JobsAnswer, gaps) {
+			return []*protocol.JobsAnswer{stale.answer(q), current.answer(q)}, gaps{}
 		}
 		s := &scan{query: q, sources: []*jobSource{{ask: ask}}}
 		if !s.run() || s.total() != c.count || s.found.sorted()[0].Job != jobtest.JobID(c.first) {
@@ -74,10 +74,10 @@ func TestAnotherRegionCorrectsAStaleView(t *testing.T) {
 
 func TestJobThatEndsBetweenPagesHidesNoOther(t *testing.T) {
 	jobs := numbered(0, protocol.MaxJobsListed+2, 1, protocol.StateRunning, "")
-	ask := func(q protocol.JobList) ([]*protocol.JobsAnswer, int) {
+	ask := func(q protocol.JobList) ([]*protocol.JobsAnswer, gaps) {
 		a := jobs.answer(q)
 		jobs[0].State = protocol.StateFinal
-		return []*protocol.JobsAnswer{a}, 1
+		return []*protocol.JobsAnswer{a}, gaps{}
 	}
 	s := &scan{query: jobquery.Query{Filter: protocol.JobFilter{Phases: protocol.PhaseOpen}}, sources: []*jobSource{{ask: ask}}}
 	if !s.run() || s.live != len(jobs)-1 || s.found[jobs[0].Job] != nil {
@@ -87,11 +87,11 @@ func TestJobThatEndsBetweenPagesHidesNoOther(t *testing.T) {
 
 func TestEndlessListIsCut(t *testing.T) {
 	jobs := numbered(0, 3, 1, protocol.StateRunning, "")
-	ask := func(q protocol.JobList) ([]*protocol.JobsAnswer, int) {
-		return []*protocol.JobsAnswer{jobs.answer(q), {Jobs: jobs[:1], More: 1}}, 3
+	ask := func(q protocol.JobList) ([]*protocol.JobsAnswer, gaps) {
+		return []*protocol.JobsAnswer{jobs.answer(q), {Jobs: jobs[:1], More: 1}}, gaps{silent: 1}
 	}
 	s := &scan{sources: []*jobSource{{ask: ask}}}
-	if complete := s.run(); complete || s.live != len(jobs) || s.sources[0].silent != 1 {
-		t.Errorf("got %d jobs and %d silent nodes; complete: %v", s.live, s.sources[0].silent, complete)
+	if complete := s.run(); complete || s.live != len(jobs) || s.sources[0].missed.silent != 1 {
+		t.Errorf("got %d jobs and %d silent nodes; complete: %v", s.live, s.sources[0].missed.silent, complete)
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/core/job/jobquery"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -85,11 +86,21 @@ func (s search) pick(candidates, namesakes []api.JobStatus) (api.ResolvedJob, er
 			return api.ResolvedJob{}, err
 		}
 		if usable {
-			return api.ResolvedJob{Job: st.Job, Name: st.Name, Submitter: st.Submitter, Note: s.note(st, namesakes)}, nil
+			return s.choose(st, namesakes)
 		}
 		candidates = slices.Delete(candidates, at, at+1)
 	}
 	return api.ResolvedJob{}, nil
+}
+
+// choose returns a job, unless the view may lack a newer one of its name. A service that still serves may be entered
+// even then, since an update would have ended it.
+func (s search) choose(st api.JobStatus, namesakes []api.JobStatus) (api.ResolvedJob, error) {
+	isServing := s.use == api.UseEnter && HasVersions(st) && !st.State.Ended()
+	if err := jobquery.CheckNewer(s.JobList, st); err != nil && !isServing {
+		return api.ResolvedJob{}, fmt.Errorf("%q may mean a newer job than %s, whose ID you can use: %w", s.text, st.Job, err)
+	}
+	return api.ResolvedJob{Job: st.Job, Name: st.Name, Submitter: st.Submitter, Note: s.note(st, namesakes)}, nil
 }
 
 // preferred returns the index of the newest job. For a service, a schedule or a job to enter, it prefers

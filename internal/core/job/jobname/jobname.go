@@ -6,6 +6,7 @@
 package jobname
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -15,6 +16,7 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/cause"
+	"github.com/meshnode/meshnode/internal/core/job/jobquery"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -50,11 +52,10 @@ func idPart(text string) string { return strings.TrimLeft(text, ".…") }
 
 // View is what a node knows of the mesh. Its functions may be slow, so Resolve calls them only if it must.
 type View struct {
+	// JobList has at least the jobs that Filter selects, and says what it may lack.
+	api.JobList
 	Self    peer.ID
-	Jobs    []api.JobStatus // newest first; at least those that Filter selects
 	Removed []api.JobStatus // the removed jobs that Filter selects, which nodes list until they would have expired
-	Partial bool            // some live nodes have not listed all of those
-	Offline int             // members whose jobs may be missing
 	Members []api.Admission // they also say which person owns a node
 	// Peers returns the members whose names are known, online or not.
 	Peers func() []api.Peer
@@ -76,7 +77,8 @@ type search struct {
 }
 
 // Resolve returns the job that text means. It fails with api.ErrUnknownJob, with api.ErrInput if the text is
-// ambiguous, and with api.ErrNoAccess if api.UseLoad finds only jobs of members that are not trusted.
+// ambiguous, with api.ErrNoAccess if api.UseLoad finds only jobs of members that are not trusted, and with
+// api.ErrUnreachable if the text may mean a job that the view lacks.
 func Resolve(v View, text string, use api.JobUse) (api.ResolvedJob, error) {
 	r, isKnown := rules[use]
 	if !isKnown {
@@ -91,6 +93,14 @@ func Resolve(v View, text string, use api.JobUse) (api.ResolvedJob, error) {
 		s.persons[m.ID] = m.Person
 	}
 
+	found, err := s.firstReading()
+	if errors.Is(err, api.ErrUnknownJob) && !s.MissingBefore.IsZero() {
+		return api.ResolvedJob{}, fmt.Errorf("cannot find the job %q: %w", text, jobquery.CheckWhole(s.JobList))
+	}
+	return found, err
+}
+
+func (s search) firstReading() (api.ResolvedJob, error) {
 	readings := []func() (api.ResolvedJob, error){
 		s.wholeID, s.ownName, s.ownRemovedName, s.qualifiedName, s.partialID, s.othersName, s.shortPrefix,
 	}
@@ -183,9 +193,9 @@ func (s search) partialID() (api.ResolvedJob, error) {
 	}))
 }
 
-// shortPrefix accepts any start of an ID, unless a match by chance would expose the caller.
+// shortPrefix accepts any start of an ID, unless a match by chance would expose the caller, or hide a missing job.
 func (s search) shortPrefix() (api.ResolvedJob, error) {
-	if s.exposesCaller {
+	if s.exposesCaller || !s.MissingBefore.IsZero() {
 		return api.ResolvedJob{}, nil
 	}
 	return s.byID(filter(s.Jobs, func(st api.JobStatus) bool { return strings.HasPrefix(st.Job.String(), s.text) }))
@@ -199,8 +209,8 @@ func (s search) notFound() (api.ResolvedJob, error) {
 	case s.Offline > 0:
 		return fail(api.ErrUnknownJob, "%q matches no job's ID or name on the live nodes; offline nodes (%d) may have it",
 			s.text, s.Offline)
-	case s.Partial:
-		return fail(api.ErrUnknownJob, "%q matches no job's ID or name, but some nodes did not list all their jobs; try again", s.text)
+	case s.Cut:
+		return fail(api.ErrUnknownJob, "%q matches no job's ID or name, but some nodes did not list all their jobs", s.text)
 	case hasSlash && member != "": // qualifiedName would have answered for a known member
 		return fail(api.ErrUnknownJob, "%q matches no job's ID or name, and no member is named %q", s.text, member)
 	}

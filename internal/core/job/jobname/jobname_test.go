@@ -6,12 +6,16 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/protocol"
 )
+
+// outage is when the nodes went offline that a partial list lacks.
+var outage = time.Unix(1e9, 0)
 
 func memberID(key string) peer.ID {
 	sum := sha256.Sum256([]byte(key))
@@ -62,7 +66,9 @@ func viewOf(jobs string) View {
 			case "script":
 				m.Record = ""
 			case "partial":
-				v.Partial = true
+				v.MissingBefore = outage
+			case "recent":
+				st.Started = new(outage.Add(time.Second))
 			case "lost":
 				m = nil
 			}
@@ -85,7 +91,10 @@ func viewOf(jobs string) View {
 
 func TestResolve(t *testing.T) {
 	uses := []api.JobUse{api.UseRead, api.UseDepend, api.UseEnd, api.UseLoad, api.UseEnter}
-	failures := map[string]error{"unknown": api.ErrUnknownJob, "input": api.ErrInput, "untrusted": api.ErrNoAccess, "lost": api.ErrNotFound}
+	failures := map[string]error{
+		"unknown": api.ErrUnknownJob, "input": api.ErrInput, "untrusted": api.ErrNoAccess, "lost": api.ErrNotFound,
+		"partial": api.ErrUnreachable,
+	}
 	second := jobID(1).String()
 	eve := memberID("eve").String()
 	// want has a job's index or a failure for each use, or one for all.
@@ -93,8 +102,8 @@ func TestResolve(t *testing.T) {
 		{"own before newer", "ada x, me x, me x", "x", "1"},
 		{"own ended before open", "ada x, me x ended", "x", "1"},
 		{"only entering prefers open", "me x ended, me x", "x", "0 0 0 0 1"},
-		{"one other member", "ada x, ada x", "x", "0 0 0 0 unknown"},
-		{"several other members", "bob x, ada x ended", "x", "0 input input 0 unknown"},
+		{"one other member", "ada x, ada x", "x", "0 unknown unknown 0 unknown"},
+		{"several other members", "bob x, ada x ended", "x", "input unknown unknown input unknown"},
 		{"no such name", "me x", "y", "unknown"},
 		{"empty", "me x", "", "input"},
 
@@ -106,15 +115,24 @@ func TestResolve(t *testing.T) {
 		{"own removed, like a prefix", "me b removed, ada x", "b", "unknown"},
 		{"own removed script", "me x script removed, ada x", "x", "unknown unknown unknown 1 unknown"},
 		{"own removed, lost manifest", "me x lost removed, ada x", "x", "unknown"},
-		{"own removed of another name", "ada x, me y removed", "x", "0 0 0 0 unknown"},
-		{"another's removed", "bob x removed, ada x", "x", "1 1 1 1 unknown"},
-		{"partial list", "ada x partial", "x", "0 0 input 0 unknown"},
-		{"partial list, qualified", "ada x partial", "ada/x", "0"},
+		{"own removed of another name", "ada x, me y removed", "x", "0 unknown unknown 0 unknown"},
+		{"another's removed", "bob x removed, ada x", "x", "1 unknown unknown 1 unknown"},
+
+		{"partial list, own", "me x partial", "x", "partial"},
+		{"partial list, own and newer than the gap", "me x partial recent, me x", "x", "0"},
+		{"partial list, own service", "me x service partial", "x", "partial partial partial partial 0"},
+		{"partial list, own removed", "me x removed partial", "x", "partial"},
+		{"partial list, no such name", "me x partial", "y", "partial"},
+		{"partial list, another's", "ada x partial recent", "x", "partial"},
+		{"partial list, qualified", "ada x partial", "ada/x", "partial"},
+		{"partial list, qualified and newer than the gap", "ada x partial recent", "ada/x", "0"},
+		{"partial list, end of an ID", "me x partial, me y", tail(second), "1"},
+		{"partial list, short prefix", "me x partial", "b", "partial"},
 
 		{"canceled update", "me x service ended, me x service", "x", "1"},
 		{"canceled schedule", "ada x cron ended, ada x cron", "ada/x", "1"},
 		{"repeated cancel", "me x service ended, ada x service", "x", "0"},
-		{"versions of one member", "ada x service ended, bob x service, ada x service", "x", "2 input input 2 unknown"},
+		{"versions of one member", "ada x service ended, bob x service, ada x service", "x", "input unknown unknown input unknown"},
 		{"script after service", "me x ended, me x service", "x", "0 0 0 0 1"},
 
 		{"taken over", "bob x heir, gone x service", "gone/x", "0 0 0 1 0"},
@@ -127,8 +145,8 @@ func TestResolve(t *testing.T) {
 		{"qualified", "me x, bob x, ada x", "ada/x", "2"},
 		{"qualified with self", "ada x, me x", "me/x", "1"},
 		{"own name with a slash", "ada x, me ada/x", "ada/x", "1"},
-		{"another's name with a slash", "ada ./run.sh", "./run.sh", "0 0 0 0 unknown"},
-		{"absolute path", "ada /bin/x", "/bin/x", "0 0 0 0 unknown"},
+		{"another's name with a slash", "ada ./run.sh", "./run.sh", "0 unknown unknown 0 unknown"},
+		{"absolute path", "ada /bin/x", "/bin/x", "0 unknown unknown 0 unknown"},
 		{"qualified with a slash", "ada runs/1", "ada/runs/1", "0"},
 		{"named after its submitter", "eve ada/x, ada ada/x", "ada/x", "1"},
 		{"job poses as a member", "bob ada/x, ada x", "ada/x", "1"},
@@ -149,13 +167,13 @@ func TestResolve(t *testing.T) {
 		{"ID like a name", "me x, ada y forged", tail(second), "1 1 1 untrusted 1"},
 		{"short prefix", "ada x", "b", "0 0 0 unknown unknown"},
 		{"ambiguous prefix", "ada x, me y", "b", "input input input unknown unknown"},
-		{"name before short prefix", "me x, ada b", "b", "1 1 1 1 unknown"},
+		{"name before short prefix", "me x, ada b", "b", "1 unknown unknown 1 unknown"},
 
-		{"submit only", "eve x", "x", "0 0 0 untrusted unknown"},
+		{"submit only", "eve x", "x", "0 unknown unknown untrusted unknown"},
 		{"submit only, qualified", "eve x", "eve/x", "0"},
-		{"submit only and newer", "eve x, nas x", "x", "0 input input 1 unknown"},
-		{"removed submitter", "gone x", "x", "0 0 0 untrusted unknown"},
-		{"unknown submitter", "stranger x", "x", "0 0 0 untrusted unknown"},
+		{"submit only and newer", "eve x, nas x", "x", "input unknown unknown 1 unknown"},
+		{"removed submitter", "gone x", "x", "0 unknown unknown untrusted unknown"},
+		{"unknown submitter", "stranger x", "x", "0 unknown unknown untrusted unknown"},
 		{"forged entry", "me x forged, me x", "x", "0 0 0 1 1"},
 		{"newer script", "me x script, ada x", "x", "0 0 0 1 0"},
 		{"only a script", "me x script", "x", "0 0 0 input 0"},
@@ -185,15 +203,16 @@ func TestMessages(t *testing.T) {
 		use  api.JobUse
 		want string
 	}{
-		{"ada x", api.UseRead, ""},
+		{"me x", api.UseRead, ""},
 		{"me x, me x", api.UseLoad, ""},
 		{"me x, ada x", api.UseRead, `2 jobs are named "x"; using the newest, ID`},
 		{"ada x, me x", api.UseRead, `2 jobs are named "x"; using your newest, ID; "ada/x" is newer`},
-		{"ada x, bob x", api.UseRead, `2 jobs are named "x"; using the newest, ID, which ada submitted`},
 		{"me x cron ended, me x cron", api.UseEnd, `2 jobs are named "x"; using the newest that has not ended, ID`},
-		{"ada x", api.UseEnd, `you have no job named "x"; using ID, which ada submitted`},
-		{"ada x, ada x", api.UseEnd, `you have no job named "x"; using ID, which ada submitted`},
-		{"ada x, pc1 x", api.UseEnd, `2 other members have a job named "x"; name one as MEMBER/NAME: ada/x or ` + memberID("pc1").String() + `/x`},
+		{"ada x", api.UseRead, `you have no job named "x"; using ID, which ada submitted`},
+		{"ada x, ada x", api.UseLoad, `you have no job named "x"; using ID, which ada submitted`},
+		{"ada x", api.UseEnd, `you have no job named "x"; for another member's job, use ada/x`},
+		{"ada x, bob x", api.UseDepend, `you have no job named "x"; for another member's job, use ada/x or bob/x`},
+		{"ada x, pc1 x", api.UseRead, `2 other members have a job named "x"; name one as MEMBER/NAME: ada/x or ` + memberID("pc1").String() + `/x`},
 		{"ada x, me x removed", api.UseEnd, `your job named "x" was removed; for another member's job, use ada/x`},
 		{"me x removed", api.UseRead, `your job named "x" was removed`},
 		{"me x", "lode", `the use of a job must be depend, end, load, enter or empty, not "lode"`},
@@ -216,25 +235,11 @@ func TestMisspelledMemberIsNamed(t *testing.T) {
 	}
 }
 
-func TestIsOthersByBareName(t *testing.T) {
+func TestBareNameOfAnotherMemberIsAmbiguous(t *testing.T) {
 	v := viewOf("ada x, me y, ada ada/z")
-	for text, want := range map[string]bool{
-		"x": true, "y": false, "ada/x": false, "ada/z": false, jobID(0).String(): false, tail(jobID(0).String()): false,
-	} {
-		found, err := Resolve(v, text, api.UseEnd)
-		if got := IsOthersByBareName(found, text, api.Owner{Node: v.Self}); err != nil || got != want {
-			t.Errorf("%s: got %v, %v; want %v", text, got, err, want)
-		}
-	}
-}
-
-func TestPartialListMakesAnotherMembersNameAmbiguous(t *testing.T) {
-	v := viewOf("ada x, me y")
-	for _, v.Partial = range []bool{false, true} {
-		for text, want := range map[string]bool{"x": v.Partial, "ada/x": false, "y": false} {
-			if got, err := Resolve(v, text, api.UseLoad); err != nil || got.Ambiguous != want {
-				t.Errorf("%s, partial %v: got %+v, %v", text, v.Partial, got, err)
-			}
+	for text, want := range map[string]bool{"x": true, "y": false, "ada/x": false, "ada/z": false, jobID(0).String(): false} {
+		if got, err := Resolve(v, text, api.UseLoad); err != nil || got.Ambiguous != want {
+			t.Errorf("%s: got %+v, %v", text, got, err)
 		}
 	}
 }
@@ -252,7 +257,7 @@ func TestNamesFollowThePerson(t *testing.T) {
 		{"and can be loaded", "ada x, gone x", "x", api.UseLoad, 1},
 		{"the newest of all machines", "gone x, me x", "x", api.UseEnd, 0},
 		{"removed on another machine", "ada x, gone x removed", "x", api.UseEnd, -1},
-		{"two machines are one member", "pc1 x, pc2 x", "x", api.UseEnd, 0},
+		{"two machines are one member", "pc1 x, pc2 x", "x", api.UseRead, 0},
 		{"a person before a node of that name", "eve x, pc2 x", "eve/x", api.UseEnter, 1},
 		{"a person without that job", "eve x", "eve/x", api.UseEnter, -1},
 		{"a node stands for its person", "pc2 x", "pc/x", api.UseEnter, 0},

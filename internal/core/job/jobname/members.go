@@ -54,17 +54,18 @@ func (s search) trusts(id peer.ID) bool {
 	return slices.ContainsFunc(s.Roles(id), runsCode)
 }
 
-// trustedFirst moves the jobs of trusted members to the front, and otherwise keeps the order.
-func (s search) trustedFirst(jobs []api.JobStatus) []api.JobStatus {
+// preferTrusted returns the jobs of trusted members, or all jobs if there is none of those.
+func (s search) preferTrusted(jobs []api.JobStatus) []api.JobStatus {
 	isTrusted := map[peer.ID]bool{}
 	for _, st := range jobs {
 		if _, isKnown := isTrusted[st.Submitter]; !isKnown {
 			isTrusted[st.Submitter] = s.trusts(st.Submitter)
 		}
 	}
-	front := filter(jobs, func(st api.JobStatus) bool { return isTrusted[st.Submitter] })
-	back := filter(jobs, func(st api.JobStatus) bool { return !isTrusted[st.Submitter] })
-	return append(front, back...)
+	if trusted := filter(jobs, func(st api.JobStatus) bool { return isTrusted[st.Submitter] }); len(trusted) > 0 {
+		return trusted
+	}
+	return jobs
 }
 
 // membersCalled returns one node for each owner that a text may mean in MEMBER/NAME, given the jobs called NAME.

@@ -6,23 +6,21 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/shellword"
+	"github.com/meshnode/meshnode/internal/core/job/jobquery"
 )
 
 // owners says whose job a bare name may mean, if the caller has no job of that name.
 type owners int
 
 const (
-	anyMember     owners = iota
-	soleMember           // only if no third member uses the name
-	trustedMember        // see search.trusts
+	soleMember    owners = iota // only if no third member uses the name
+	trustedMember               // the same among the members that search.trusts
 	noMember
 )
 
 // rule is how a use treats a bare name.
 type rule struct {
 	owners owners
-	// isFinal means that a wrong choice cannot be undone, so every live node must have listed its jobs.
-	isFinal bool
 	// exposesCaller means that the job gets the caller's traffic, or can run code in the caller's process. Its
 	// entry in the list is then checked against its manifest, and no short prefix of an ID can match by chance.
 	exposesCaller bool
@@ -30,16 +28,11 @@ type rule struct {
 
 // rules has a row for each use. Under all of them, the name of one of the caller's jobs never means another's job.
 var rules = map[api.JobUse]rule{
-	api.UseRead:   {owners: anyMember},
-	api.UseDepend: {owners: soleMember},
-	api.UseEnd:    {owners: soleMember, isFinal: true},
+	api.UseRead:   {owners: soleMember},
+	api.UseDepend: {owners: noMember},
+	api.UseEnd:    {owners: noMember},
 	api.UseLoad:   {owners: trustedMember, exposesCaller: true},
 	api.UseEnter:  {owners: noMember, exposesCaller: true},
-}
-
-// IsOthersByBareName reports whether text has led the owner self to another's job without naming that member.
-func IsOthersByBareName(found api.ResolvedJob, text string, self api.Owner) bool {
-	return found.Name == text && !found.Explicit && !self.Same(found.Owner())
 }
 
 func (s search) ownName() (api.ResolvedJob, error) {
@@ -68,28 +61,35 @@ func (s search) othersJobs() []api.JobStatus {
 	return filter(s.named, func(st api.JobStatus) bool { return !s.same(st.Submitter, s.Self) })
 }
 
+// othersName reads the text as the name of another member's job, which lets a second machine follow the jobs of one
+// that has failed.
 func (s search) othersName() (api.ResolvedJob, error) {
 	jobs := s.othersJobs()
+	if s.owners == trustedMember {
+		jobs = s.preferTrusted(jobs)
+	}
 	others := s.submitters(jobs)
 	switch {
 	case len(jobs) == 0:
 		return api.ResolvedJob{}, nil
-	case s.owners == noMember:
+	case s.use == api.UseEnter: // a connection must not wait for the names of members
 		return fail(api.ErrUnknownJob, "you have no job named %q; "+
 			"for that of another member, use its ID, or %s outside OpenSSH", s.text, shellword.Quote("MEMBER/"+s.text))
-	case s.owners == soleMember && len(others) > 1:
+	case s.owners == noMember:
+		return fail(api.ErrUnknownJob, "you have no job named %q; for another member's job, use %s",
+			s.text, s.spellings(others, s.text))
+	case len(others) > 1:
 		return fail(api.ErrInput, "%d other members have a job named %q; name one as MEMBER/NAME: %s",
 			len(others), s.text, s.spellings(others, s.text))
-	case s.isFinal && s.Partial:
-		return fail(api.ErrInput, "some nodes did not list all their jobs, and may have one of yours named %q; "+
-			"for the other member's job, use %s", s.text, s.spellings(others, s.text))
-	case s.owners == trustedMember:
-		jobs = s.trustedFirst(jobs)
+	}
+	if err := jobquery.CheckWhole(s.JobList); err != nil {
+		return api.ResolvedJob{}, fmt.Errorf("%q may mean a job of yours; for the other member's, use %s: %w",
+			s.text, s.spellings(others, s.text), err)
 	}
 
 	found, err := s.pick(jobs, s.named)
-	found.Ambiguous = len(others) > 1 || s.Partial // as for api.UseEnd above
-	if s.isFinal {
+	if found.Job.Defined() {
+		found.Ambiguous = true
 		found.Note = fmt.Sprintf("you have no job named %q; using %s, which %s submitted", s.text, found.Job, s.label(found.Submitter))
 	}
 	return found, err

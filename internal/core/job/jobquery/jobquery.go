@@ -155,11 +155,3 @@ func (q *Query) Apply(list *api.JobList) {
 	list.Filtered = true
 }
 
-// Whole returns a list's jobs, for a caller that has no way to report that the list was cut. If it was, Whole also
-// returns api.ErrInput.
-func Whole(list api.JobList) ([]api.JobStatus, error) {
-	if list.Cut {
-		return list.Jobs, cause.Reword(api.ErrInput, "there are too many jobs for one list; ask for fewer, with a limit or a filter")
-	}
-	return list.Jobs, nil
-}

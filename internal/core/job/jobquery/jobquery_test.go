@@ -72,13 +72,13 @@ func TestFailedIncludesSchedulesWithFailedRuns(t *testing.T) {
 	}
 }
 
-func TestWholeRefusesACutList(t *testing.T) {
-	list := api.JobList{Jobs: make([]api.JobStatus, 2), Older: 5}
-	if jobs, err := Whole(list); err != nil || len(jobs) != 2 {
-		t.Errorf("a list that the caller limited: got %d jobs, %v", len(jobs), err)
+func TestCheckWholeRefusesACutList(t *testing.T) {
+	list := api.JobList{Jobs: make([]api.JobStatus, 2), Older: 5, Offline: 2}
+	if err := CheckWhole(list); err != nil {
+		t.Errorf("a list that the caller limited: %v", err)
 	}
 	list.Cut = true
-	if _, err := Whole(list); !errors.Is(err, api.ErrInput) {
+	if err := CheckWhole(list); !errors.Is(err, api.ErrInput) {
 		t.Errorf("a cut list: got %v, want ErrInput", err)
 	}
 }

@@ -1,6 +1,7 @@
 package durable
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -89,7 +90,7 @@ func (s *Service) remoteRetry(ctx context.Context, j *Job) (api.JobStatus, error
 			return st, nil
 		}
 	}
-	return api.JobStatus{}, err
+	return api.JobStatus{}, cmp.Or(err, jobquery.CheckNewer(list, api.JobStatus{Started: &j.Manifest.Created}))
 }
 
 // unfinished returns the entries for the retry of a map, and the number of those that call the function again.

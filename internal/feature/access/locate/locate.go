@@ -72,10 +72,8 @@ func (f *Finder) ResolveFor(ctx context.Context, text string, use api.JobUse) (a
 		if err != nil {
 			return api.ResolvedJob{}, err
 		}
-		view.Jobs = list.Jobs
+		view.JobList = list
 		view.Removed = removed
-		view.Offline = list.Offline
-		view.Partial = list.Silent+list.SilentRegions > 0 || list.Cut
 	case use == api.UseLoad: // the status says which nodes have the manifest
 		st, err := f.Jobs.Status(ctx, job)
 		if err != nil {

@@ -1,6 +1,7 @@
 package locate
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -168,7 +169,7 @@ func (s *search) followRetry(ctx context.Context, st api.JobStatus) error {
 			return sshserver.ErrNotRunning
 		}
 	}
-	return ended
+	return cmp.Or(jobquery.CheckNewer(list, st), ended)
 }
 
 // succeeds is like rights.Succeeds. It trusts no job whose manifest is unavailable.

@@ -24,7 +24,8 @@ var (
 	// of members and regions that it does not cover. See [`api.JobList`](../../api/job_list.go) for the other fields.
 	ListJobs = call[JobQuery, api.JobList]("GET /v1/regions/jobs")
 	// ResolveJob returns the [`api.ResolvedJob`](../../api/job_names.go) that `?job=` [means](job-names.md).
-	// `&use=` may be `depend`, `end`, `load` or `enter`. It fails with `unknown_job`, `bad_input` or `no_access`.
+	// `&use=` may be `depend`, `end`, `load` or `enter`. It fails with `unknown_job`, `bad_input`, `no_access` or
+	// `unreachable`.
 	ResolveJob = call[JobName, api.ResolvedJob]("GET /v1/names/job")
 	// JobStatus returns the job.
 	JobStatus = call[protocol.CID, api.JobStatus]("GET /v1/jobs/{cid}", watched)

@@ -30,6 +30,7 @@ export function meshView(mesh, names, speed, speeds, run, act) {
     h('h1', { key: 'title', class: 'unseen' }, 'Overview'),
     h('section', { key: 'jobs', 'aria-labelledby': 'jobs' }, h('h2', { id: 'jobs' }, 'Jobs'),
       (mesh.jobs?.length > 0 || act.search.found) && act.search.form(),
+      mesh.partial && h('p', { class: 'box warn' }, 'Jobs may be missing from this list, because nodes are offline or do not answer.'),
       jobs(act.search.found ? { ...mesh, ...act.search.found, pools: [], failed_pools: [] } : mesh, run, act, names), mesh.able && form(run, act)),
     urgent && troubles(mesh, names),
     h('section', { key: 'nodes', 'aria-labelledby': 'nodes' },
