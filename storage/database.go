@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -151,12 +152,17 @@ func (l *lazyFS) wrap(name string, f vfs.File) vfs.File {
 	return lazy
 }
 
-// sync flushes all open logs to disk.
+// sync flushes the open logs that have new records. Callers that arrive during a flush share the next one, because
+// all but the first find nothing new.
 func (l *lazyFS) sync() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for f := range l.open {
+		if !f.isDirty.Swap(false) {
+			continue
+		}
 		if err := f.File.SyncData(); err != nil {
+			f.isDirty.Store(true)
 			return fmt.Errorf("syncing the metadata: %w", wrapFull(err))
 		}
 	}
@@ -173,15 +179,23 @@ func (*unsynced) SyncTo(int64) (bool, error) { return false, nil }
 // lazyFile is a write-ahead log.
 type lazyFile struct {
 	unsynced
-	fs *lazyFS
+	fs      *lazyFS
+	isDirty atomic.Bool // it was written since its last flush began
 }
 
-// Close syncs the log first, because Pebble treats any truncated log but the newest as corrupt.
+func (f *lazyFile) Write(p []byte) (int, error) {
+	defer f.isDirty.Store(true)
+	return f.File.Write(p)
+}
+
+// Close syncs the log first, because Pebble treats any truncated log but the newest as corrupt. Until then the log
+// counts as open, so that a concurrent sync does not miss its records.
 func (f *lazyFile) Close() error {
+	err := f.File.SyncData()
 	f.fs.mu.Lock()
 	delete(f.fs.open, f)
 	f.fs.mu.Unlock()
-	return cmp.Or(f.File.SyncData(), f.File.Close())
+	return cmp.Or(err, f.File.Close())
 }
 
 var _ vfs.FS = (*lazyFS)(nil)

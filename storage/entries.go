@@ -19,6 +19,9 @@ type Entries struct {
 	buckets [protocol.EntryBuckets]bucket
 }
 
+// Sync is Store.SyncMeta.
+func (e *Entries) Sync() error { return e.store.SyncMeta() }
+
 // bucket summarizes the entries of a bucket, so that replicas can compare it without reading it.
 type bucket struct {
 	mu               sync.Mutex

@@ -63,7 +63,8 @@ func (s *Store) commit(batch writeBatch) error {
 	return nil
 }
 
-// SyncMeta returns when all values stored before the call are on disk.
+// SyncMeta returns when all values and entries that were stored before the call are on disk. Unlike Sync, it does not
+// wait for the files of blocks. Concurrent calls share a flush.
 func (s *Store) SyncMeta() error {
 	release, err := s.use()
 	if err != nil {

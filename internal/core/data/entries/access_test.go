@@ -2,6 +2,7 @@ package entries
 
 import (
 	"errors"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -38,5 +39,24 @@ func TestRetryOutlastsSlowAttempts(t *testing.T) {
 				t.Errorf("%s: the error is %v, want %v", tt.name, err, tt.want)
 			}
 		})
+	}
+}
+
+func TestWriteCountsOnlyFlushedCopies(t *testing.T) {
+	replicas, _ := newRegion(t, 3)
+	var flushed atomic.Int32
+	for _, e := range replicas {
+		e.server.flush = func() error {
+			time.Sleep(50 * time.Millisecond) // a busy disk
+			if _, _, err := e.store.Get(key("k")); err == nil {
+				flushed.Add(1)
+			}
+			return nil
+		}
+	}
+
+	_, err := replicas[0].Put(t.Context(), key("k"), []byte("value"))
+	if copies := flushed.Load(); err != nil || copies < 2 {
+		t.Errorf("the write has returned with %d flushed copies of 3: %v", copies, err)
 	}
 }

@@ -125,7 +125,7 @@ func New(cfg Config) (*Entries, error) {
 	e.client = &client{cfg: e.cfg, clocks: e.clocks, verifier: e.verifier, batcher: newBatcher()}
 	e.server = &server{
 		cfg: e.cfg, store: e.store, local: e.local, clocks: e.clocks, verifier: e.verifier,
-		watches: semaphore.NewWeighted(maxWatches),
+		watches: semaphore.NewWeighted(maxWatches), flush: e.store.Sync,
 	}
 	e.antiEntropy = &antiEntropy{
 		cfg: e.cfg, store: e.store, local: e.local, clocks: e.clocks, verifier: e.verifier, client: e.client,

@@ -25,6 +25,7 @@ type server struct {
 	clocks   *clocks
 	verifier *verifier
 	watches  *semaphore.Weighted
+	flush    func() error // the store's Sync
 }
 
 // Handle registers the RPCs of this package.
@@ -148,15 +149,19 @@ func (srv *server) promise(_ context.Context, from peer.ID, p *protocol.Promise)
 	return payload, nil
 }
 
-// storeFrom verifies and stores entries from a peer. Kept and accept are as for mergeAll.
+// storeFrom verifies, stores and flushes entries from a peer, which counts the answer as a copy.
+// Kept and accept are as for mergeAll.
 func (srv *server) storeFrom(ctx context.Context, from peer.ID, signed []protocol.Signed, accept bool) (opened []storage.Merging, kept []bool, err error) {
 	if !srv.cfg.stores(srv.cfg.ID) {
 		return nil, nil, errors.New("this node does not have the store role")
 	}
-	if opened, err = srv.verifier.open(ctx, from, signed, nil); err == nil {
-		kept, err = srv.local.mergeAll(opened, accept)
+	if opened, err = srv.verifier.open(ctx, from, signed, nil); err != nil {
+		return nil, nil, err
 	}
-	return opened, kept, err
+	if kept, err = srv.local.mergeAll(opened, accept); err != nil {
+		return nil, nil, err
+	}
+	return opened, kept, srv.flush()
 }
 
 // keep serves the second phase of Paxos, or stores entries that another replica has.

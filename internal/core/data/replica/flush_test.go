@@ -12,17 +12,17 @@ import (
 	"github.com/meshnode/meshnode/protocol"
 )
 
-func TestInputsCountOnlyOnceFlushed(t *testing.T) {
+func TestCopiesCountOnlyOnceFlushed(t *testing.T) {
 	job := protocol.NewCID(protocol.CodecDagCBOR, []byte("job"))
 	for name, c := range map[string]struct {
 		job             protocol.CID
 		broken          int // the node whose flushes fail, or -1
 		copies, flushed int
 	}{
-		"inputs":                   {job: job, broken: -1, copies: 3, flushed: 3},
-		"a holder cannot flush":    {job: job, broken: 1, flushed: 2},
-		"the source cannot flush":  {job: job, broken: 0, flushed: 2},
-		"other content needs none": {broken: -1, copies: 3},
+		"inputs":                  {job: job, broken: -1, copies: 3, flushed: 3},
+		"a holder cannot flush":   {job: job, broken: 1, flushed: 2},
+		"the source cannot flush": {job: job, broken: 0, flushed: 2},
+		"a file":                  {broken: -1, copies: 3, flushed: 3},
 	} {
 		t.Run(name, func(t *testing.T) {
 			clustertest.Run(t, func(t *testing.T) {

@@ -35,6 +35,9 @@ type Ledgers interface {
 }
 
 // Server answers the requests of other nodes to store and to confirm copies.
+//
+// It flushes a copy and its lease before it confirms them. A placement counts no copy without that answer, not even
+// its own node's, so no power failure can lose a copy that was counted.
 type Server struct {
 	service *Service
 	ledgers Ledgers
@@ -51,7 +54,7 @@ func NewServer(service *Service, ledgers Ledgers, shortage func() *protocol.Shor
 	rpc.Handle(w, protocol.HoldCall, func(ctx context.Context, from peer.ID, q *protocol.Hold) (*protocol.PlainAnswer, error) {
 		err := s.hold(ctx, from, q)
 		if err == nil {
-			err = s.flushInputs(q.For, q.Leases)
+			err = s.flush()
 		}
 		return &protocol.PlainAnswer{Answerer: service.Room()}, err
 	})
@@ -133,9 +136,15 @@ func (s *Server) held(ctx context.Context, q *protocol.Held) ([]bool, error) {
 	}
 	leasing := q.Until != 0 || len(q.Leases) > 0
 	held, err := s.check(ctx, items, leasing)
-	if err != nil || !leasing || !slices.Contains(held, true) {
+	switch {
+	case err != nil || !slices.Contains(held, true):
 		return held, err
+	case !leasing && q.Job.Defined(): // the ledger keeps the results of tasks
+		return held, s.flush()
+	case !leasing: // a search, which counts no copy
+		return held, nil
 	}
+
 	var roots, blocks []protocol.CID
 	for i, item := range items {
 		switch {
@@ -153,7 +162,7 @@ func (s *Server) held(ctx context.Context, q *protocol.Held) ([]bool, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := s.flushInputs(q.For, q.Leases); err != nil {
+	if err := s.flush(); err != nil {
 		return nil, err
 	}
 	still, err := s.check(ctx, items, true) // a collection may have run before the lease began
@@ -161,17 +170,6 @@ func (s *Server) held(ctx context.Context, q *protocol.Held) ([]bool, error) {
 		still[i] = still[i] && held[i] // what has arrived since has no lease
 	}
 	return still, err
-}
-
-// flushInputs makes the copies and leases of a request durable, if they are a job's inputs. A placement counts a copy
-// only once its holder has confirmed it, so this covers the submitter's own, and what a worker has fetched for a
-// task. Results and other content rely on the store's periodic flush.
-func (s *Server) flushInputs(job protocol.CID, leases []protocol.SegmentLease) error {
-	isForJob := func(l protocol.SegmentLease) bool { return ForJob(scheduler.Item{Owner: l.Owner, Primary: l.Pinned()}) }
-	if !job.Defined() && !slices.ContainsFunc(leases, isForJob) {
-		return nil
-	}
-	return s.flush()
 }
 
 // check reports which items this node holds. A shuffle in scratch files ends with its job, so it
