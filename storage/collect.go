@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -25,6 +26,8 @@ type Kept struct {
 	Alone []protocol.CID // single blocks, without their descendants
 	// IgnoredLeases lists the prefixes of the names of leases that retain nothing in this collection.
 	IgnoredLeases []string
+	// Now is the time by which leases expire. The default is the system's.
+	Now time.Time
 }
 
 // CollectOptions configures Collect. The zero value of a field selects its default.
@@ -131,7 +134,7 @@ func (r *collection) run(ctx context.Context, kept func() (Kept, error)) (err er
 	if err := r.list(ctx); err != nil {
 		return err
 	}
-	leased, err := r.store.leased(time.Now(), !r.options.DryRun, keep.IgnoredLeases...)
+	leased, err := r.store.leased(cmp.Or(keep.Now, time.Now()), !r.options.DryRun, keep.IgnoredLeases...)
 	if err != nil {
 		return err
 	}

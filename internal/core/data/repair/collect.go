@@ -173,7 +173,7 @@ func (c *Collector) collect(ctx context.Context, o storage.CollectOptions, job p
 	}
 	// Ledgers are read within the collection, because a receipt takes over from a guard at any time.
 	return c.cfg.Store.CollectFunc(ctx, func() (storage.Kept, error) {
-		kept := storage.Kept{Roots: append(files, c.envRoots()...)}
+		kept := storage.Kept{Roots: append(files, c.envRoots()...), Now: c.leaseTime()}
 		if o.Held && o.DryRun {
 			kept.IgnoredLeases = []string{replica.HeldLeasePrefix, replica.BlockLeasePrefix}
 		}
@@ -194,6 +194,12 @@ func (c *Collector) collect(ctx context.Context, o storage.CollectOptions, job p
 		}
 		return kept, ctx.Err() // a manifest may have been skipped
 	}, o)
+}
+
+// leaseTime returns the time by which leases expire. Most are dated by the mesh's clock, and those that only this
+// node reads by the system's. A lease has expired once both clocks say so.
+func (c *Collector) leaseTime() time.Time {
+	return time.Now().Add(min(0, time.Until(c.cfg.Cluster.Clock.Now())))
 }
 
 func (c *Collector) envRoots() []protocol.CID {

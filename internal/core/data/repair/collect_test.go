@@ -210,3 +210,19 @@ func TestContentOfAKilledProgramIsNoFileAndExpires(t *testing.T) {
 		}
 	})
 }
+
+func TestWrongSystemClockEndsNoLease(t *testing.T) {
+	for _, offset := range []time.Duration{-24 * time.Hour, 24 * time.Hour} {
+		clustertest.Run(t, func(t *testing.T) {
+			n := start(t, 1).nodes[0]
+			n.Cluster.Clock.SetOffset(offset)
+			for clock, now := range map[string]time.Time{"mesh": n.Cluster.Clock.Now(), "system": time.Now()} {
+				root := n.Write(clock)
+				must(t, n.Store.Lease(lease.OpenPrefix+clock, []protocol.CID{root}, nil, now.Add(time.Hour)))
+				if !n.survives(t, root, collectAll) {
+					t.Errorf("a lease by the %s's clock has ended early, with the mesh's ahead by %v", clock, offset)
+				}
+			}
+		})
+	}
+}

@@ -147,7 +147,7 @@ func (c *Collector) owners(ctx context.Context) (*owners, error) {
 			return nil, err
 		}
 	}
-	now := time.Now()
+	now := c.leaseTime()
 	err = c.cfg.Store.Leases(func(l storage.Lease) error {
 		if kept := o.ofLease(l.Name); kept != nil && l.Until.After(now) {
 			kept.Roots = append(kept.Roots, l.Roots...)
