@@ -210,8 +210,8 @@ type Fact struct {
 	Verdict *Verdict `cbor:"91,keyasint,omitempty"` // Final, Failed
 	Voids   *Voids   `cbor:"92,keyasint,omitempty"` // Reopened
 	Custody *Custody `cbor:"93,keyasint,omitempty"` // Assigned
-	// CutOff, in a Cancelled fact, means that its author was a portable node that reached no stationary one. It
-	// could not know whether the job had succeeded, so a success takes precedence.
+	// CutOff, in a Cancelled fact, means that its author was a portable node that reached no stationary one. A node
+	// of 0.6.0 lets a success take precedence only over such a cancellation.
 	CutOff bool `cbor:"94,keyasint,omitempty"`
 }
 

@@ -81,20 +81,6 @@ func (l *Ledger) IsVoid(f *protocol.Fact) bool {
 	return f.Epoch < l.facts.epoch && f.Voidable() && len(l.facts.job[protocol.Removed]) == 0
 }
 
-// overlookedSuccess returns the Final fact of a job that has succeeded, and that only nodes which were cut off have
-// canceled. It returns nil for any other job.
-func (l *Ledger) overlookedSuccess() *protocol.Fact {
-	cancellations := l.facts.job[protocol.Cancelled]
-	isInformed := func(s statement) bool { return !s.open.CutOff }
-	if len(cancellations) == 0 || slices.ContainsFunc(cancellations, isInformed) {
-		return nil
-	}
-	if final := l.Fact(protocol.Final); !final.Voidable() {
-		return final
-	}
-	return nil
-}
-
 // byMerit orders Final facts. The failures of one without a verdict are unknown, so it ranks between those that
 // have none and those that have some.
 func byMerit(a, b statement) int {

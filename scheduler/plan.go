@@ -313,11 +313,11 @@ func (p *Plan) Done() int {
 // StageDone returns the number of finished tasks in one stage.
 func (p *Plan) StageDone(stage int) int { return p.done[stage] }
 
-// Ended returns the fact that ended the job, or nil if it has not ended. Cancelled takes precedence
-// over Final, and Final over Failed. The exception is a success that the canceling node could not know of.
+// Ended returns the fact that ended the job, or nil if it has not ended. A success takes precedence over
+// a cancellation, that over a Final fact with failed tasks, and that over Failed.
 func (p *Plan) Ended() *protocol.Fact {
-	if success := p.Ledger.overlookedSuccess(); success != nil {
-		return success
+	if final := p.Ledger.Fact(protocol.Final); final != nil && !final.Voidable() {
+		return final
 	}
 	for _, kind := range []protocol.FactKind{protocol.Cancelled, protocol.Final, protocol.Failed, protocol.Removed} {
 		if f := p.Ledger.Fact(kind); f != nil {

@@ -51,21 +51,21 @@ func TestLaptopsSuccessStopsNoRunBeforeItIsCopied(t *testing.T) {
 	}
 }
 
-func TestCancellationOfACutOffLaptopYieldsToASuccess(t *testing.T) {
+func TestCancellationYieldsToASuccess(t *testing.T) {
 	t.Parallel()
 	var failed protocol.Verdict
 	failed.Failed.Add(0)
-	blind, informed := protocol.Fact{Kind: protocol.Cancelled, CutOff: true}, protocol.Fact{Kind: protocol.Cancelled}
+	cancellation := protocol.Fact{Kind: protocol.Cancelled}
 	success := protocol.Fact{Kind: protocol.Final, Verdict: &protocol.Verdict{}}
 	for name, c := range map[string]struct {
 		facts []protocol.Fact
 		want  protocol.FactKind
 	}{
-		"alone":                {[]protocol.Fact{blind}, protocol.Cancelled},
-		"before a success":     {[]protocol.Fact{blind, success}, protocol.Final},
-		"after a success":      {[]protocol.Fact{success, blind}, protocol.Final},
-		"with a failure":       {[]protocol.Fact{blind, {Kind: protocol.Final, Verdict: &failed}}, protocol.Cancelled},
-		"with an informed one": {[]protocol.Fact{blind, success, informed}, protocol.Cancelled},
+		"alone":                 {[]protocol.Fact{cancellation}, protocol.Cancelled},
+		"before a success":      {[]protocol.Fact{cancellation, success}, protocol.Final},
+		"after a success":       {[]protocol.Fact{success, cancellation}, protocol.Final},
+		"with a failure":        {[]protocol.Fact{cancellation, {Kind: protocol.Final, Verdict: &failed}}, protocol.Cancelled},
+		"with a data job's end": {[]protocol.Fact{cancellation, {Kind: protocol.Final}}, protocol.Final},
 	} {
 		p := NewPlan(protocol.NewCID(protocol.CodecRaw, []byte("job")), scriptManifest(1))
 		for i, f := range c.facts {

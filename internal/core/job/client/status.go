@@ -254,10 +254,11 @@ func merge(a, b *protocol.JobState) *protocol.JobState {
 }
 
 // compareEpochs orders two views of a job that may come from the sides of a partition which have just met. A
-// success or a cancellation is permanent. Any other end yields to a later epoch, and to a run that is still
+// success is permanent, and so is a cancellation without one. Any other end yields to a later epoch, and to a run that is still
 // going, whose node is about to reopen the job.
 func compareEpochs(a, b *protocol.JobState) int {
 	return cmp.Or(
+		cmp.Compare(count(Succeeded(a)), count(Succeeded(b))),
 		cmp.Compare(count(isPermanent(a)), count(isPermanent(b))),
 		cmp.Compare(a.Epoch, b.Epoch),
 		cmp.Compare(count(outlives(a, b)), count(outlives(b, a))),
