@@ -219,8 +219,8 @@ func (n *Node) Cancel(ctx context.Context, job protocol.CID) error {
 func (n *Node) Stop(ctx context.Context, job protocol.CID) error { return n.core.Jobs.Stop(ctx, job) }
 
 // TakeOver lets this portable node, and those that it reaches, run a job until they next meet a stationary node.
-// The job may then run twice. TakeOver fails with ErrUnknownJob and ErrEnded, and with ErrInput if this node is
-// stationary, reaches a stationary one or stores no data.
+// It also ends the wait of any node for the nodes to which it left the job when it stopped. The job may then run twice.
+// TakeOver fails with ErrUnknownJob and ErrEnded, and with ErrInput if the job waits for neither, or this node stores no data.
 func (n *Node) TakeOver(ctx context.Context, job protocol.CID) error {
 	return n.core.Engine.TakeOver(ctx, job)
 }

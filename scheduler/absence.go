@@ -67,6 +67,9 @@ func (s *Steward) SetAwake(at time.Time) {
 	s.absence.metSince = time.Time{}
 }
 
+// SkipNews ends the wait that follows this node's start, because the user wants the job to run now.
+func (s *Steward) SkipNews(now time.Time) { s.absence.begun = now }
+
 // TakeOver returns the effect that lets portable nodes run the job until they next meet a stationary one. It
 // returns none unless this node is portable, and reaches no stationary one. It stops waiting for the silent runs
 // on those, because the user wants the job to run now.

@@ -22,6 +22,7 @@ type role struct {
 	ranked       time.Time             // when coordinators last changed
 	heard        map[peer.ID]time.Time // the last heartbeat of each other coordinator
 	awake        time.Time             // this node stays passive until then; see Steward.Woke
+	awaitsHeirs  bool                  // this node stays passive; see Steward.SetAwaitsHeirs
 	acting       bool
 	since        time.Time  // when this node became active, plus the timeout of a takeover
 	steppedDown  time.Time  // when it last became passive
@@ -56,7 +57,7 @@ func (r *role) lastHeard(id peer.ID) time.Time {
 // protocol.RankWait. A busy node waits longer before it takes over, but that makes no active one step down.
 func (r *role) hasTurn(now time.Time) bool {
 	rank := slices.Index(r.coordinators, r.node)
-	if rank < 0 || r.waking(now) {
+	if rank < 0 || r.waking(now) || r.awaitsHeirs {
 		return false
 	}
 	wait := protocol.RankWait
@@ -187,3 +188,15 @@ func (s *Steward) Woke(now time.Time) []Effect {
 // Waking reports whether the coordinator is still passive after Woke. The node must not announce
 // itself as a coordinator during that time, so that the node that took over continues.
 func (s *Steward) Waking(now time.Time) bool { return s.role.waking(now) }
+
+// SetAwaitsHeirs sets whether this node has left the job to others when it last stopped, and has no news of it yet
+// (rule R30). It then decides nothing, and the node must not mention the job to its peers.
+func (s *Steward) SetAwaitsHeirs(now time.Time, awaits bool) {
+	if s.role.awaitsHeirs && !awaits { // the other coordinators have had no reason to send heartbeats
+		s.role.expectSilence(now)
+	}
+	s.role.awaitsHeirs = awaits
+}
+
+// AwaitsHeirs returns the value of SetAwaitsHeirs.
+func (s *Steward) AwaitsHeirs() bool { return s.role.awaitsHeirs }

@@ -14,6 +14,9 @@ func (s *Steward) Tick(now time.Time) []Effect {
 	defer s.noteRest(now)
 	s.noteIdle(now)
 	s.noteDormancy(now)
+	if s.role.awaitsHeirs {
+		return s.updateRole(now)
+	}
 	out := append(s.followHandover(now), s.updateRole(now)...)
 	s.awaitRestarts(now)
 	if facts := slices.Concat(s.absence.followCustody(now), s.voidFailures(now), s.refund(now)); len(facts) > 0 {

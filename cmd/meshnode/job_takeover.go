@@ -19,10 +19,11 @@ import (
 func newJobTakeOver(a *app) *cobra.Command {
 	return a.define(command{
 		use:   "takeover JOB...",
-		short: "Run jobs on a laptop that reaches no stationary node",
+		short: "Run jobs here that wait for absent nodes",
 		details: `A portable node that reaches no stationary node starts no script or command that one of
 those may be running. Takeover lets this node, and the portable nodes that it reaches, run
-the job until they next meet a stationary one.
+the job until they next meet a stationary one. It also ends the wait of a node that left the
+job to others when it stopped, and has started before them.
 
 The job may then run twice. When the nodes meet, a success counts before a failure, and job
 runs lists both. If one job cannot be taken over, the others still are, and the exit status
@@ -37,7 +38,7 @@ is 1.`,
 					return explainTakeOver(x, text, job, err)
 				}
 				taken = append(taken, route.SubmitReply{Job: job})
-				fmt.Fprintf(x.stderr, "took over %s; if a stationary node has it too, it runs twice\n", termtext.Printable(text))
+				fmt.Fprintf(x.stderr, "took over %s; if an absent node has it too, it runs twice\n", termtext.Printable(text))
 				return nil
 			})
 			if x.json && x.ctx.Err() == nil {

@@ -26,6 +26,8 @@ const (
 	// ackTimeout is how long a drain waits while no message is acknowledged. A coordinator with a
 	// full disk never acknowledges any.
 	ackTimeout = 10 * time.Second
+	// heirsTimeout bounds the question which nodes go on with the open jobs.
+	heirsTimeout = 5 * time.Second
 	// maxUnacknowledged bounds the ledger messages that a drain has in flight.
 	maxUnacknowledged = 512
 )
@@ -50,6 +52,8 @@ type Worker interface {
 	// HandOverJobs gives other nodes the jobs that wait on disk, and those that are not Jobs.Bulky. Without forGood, one
 	// other copy is enough. It returns how many have none, and why.
 	HandOverJobs(ctx context.Context, forGood bool, progress func(done, total int)) (stranded int, why error)
+	// NameHeirs records which nodes go on with the open jobs, so that this node waits for them after its next start.
+	NameHeirs(ctx context.Context) error
 }
 
 // Entries is the replicated store of names, keys and pins.
@@ -188,7 +192,9 @@ func (d *Drainer) Drain(ctx context.Context, o api.DrainOptions, report func(api
 	if len(failures) > 0 && run.status.Why == "" && ctx.Err() == nil {
 		run.status.Why = failures[0].Error()
 	}
-	if !o.Last { // a stopped node is expected back
+	if o.Last { // a stopped node is expected back
+		d.nameHeirs(ctx)
+	} else {
 		run.handRegisters(ctx)
 	}
 	run.finishHandover()
@@ -218,6 +224,15 @@ func (d *Drainer) Drain(ctx context.Context, o api.DrainOptions, report func(api
 		d.Leave()
 	}
 	return run.status, nil
+}
+
+// nameHeirs also runs after the drain's time is up, because the other nodes go on with the jobs in any case.
+func (d *Drainer) nameHeirs(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), heirsTimeout)
+	defer cancel()
+	if err := d.Worker.NameHeirs(ctx); err != nil {
+		d.Loop.cfg.Logger.Warn("failed to record which nodes go on with the open jobs", "error", err)
+	}
 }
 
 // Undrain cancels a drain in progress and returns the node to service.

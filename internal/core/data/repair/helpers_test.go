@@ -247,6 +247,7 @@ func (worker) Drain(context.Context, bool) error         { return nil }
 func (worker) Undrain(context.Context) error             { return nil }
 func (worker) Backlog(context.Context) (int, int, error) { return 0, 0, nil }
 
+func (worker) NameHeirs(context.Context) error                                 { return nil }
 func (worker) HandOverJobs(context.Context, bool, func(int, int)) (int, error) { return 0, nil }
 
 func (w worker) SendLedger(_ context.Context, id protocol.CID) error {

@@ -122,6 +122,16 @@ func (b *Backlog) Len() int { return len(b.entries) }
 // Parked returns the number of jobs that are not loaded.
 func (b *Backlog) Parked() int { return len(b.parked) }
 
+// AppendParked appends the jobs that are not loaded, in any order.
+func (b *Backlog) AppendParked(jobs []protocol.CID) []protocol.CID {
+	for id, e := range b.entries {
+		if e.isParked {
+			jobs = append(jobs, id)
+		}
+	}
+	return jobs
+}
+
 // IsParked reports whether a job is known and not loaded.
 func (b *Backlog) IsParked(id protocol.CID) bool {
 	e := b.entries[id]

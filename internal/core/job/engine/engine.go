@@ -24,6 +24,7 @@ import (
 	"github.com/meshnode/meshnode/internal/core/data/replica"
 	"github.com/meshnode/meshnode/internal/core/job/catalog"
 	"github.com/meshnode/meshnode/internal/core/job/executor"
+	"github.com/meshnode/meshnode/internal/core/job/heirs"
 	"github.com/meshnode/meshnode/internal/core/job/jobkey"
 	"github.com/meshnode/meshnode/internal/core/job/ledger"
 	"github.com/meshnode/meshnode/internal/core/job/meter"
@@ -74,7 +75,9 @@ type deps struct {
 	id         peer.ID
 	catalog    *catalog.Catalog
 	reconciler *reconcile.Reconciler
-	manifests  sync.Map // protocol.CID -> *protocol.Manifest, of the jobs in the loop
+	heirs      *heirs.Service
+	flush      func() error // the store's SyncMeta
+	manifests  sync.Map     // protocol.CID -> *protocol.Manifest, of the jobs in the loop
 }
 
 // manifest returns the manifest of a job that is in the loop, or nil.
@@ -109,7 +112,7 @@ func New(cfg Config) (*Engine, error) {
 	if err != nil {
 		return nil, fmt.Errorf("reading the catalog of jobs: %w", err)
 	}
-	d := &deps{Config: cfg, id: cfg.Cluster.ID(), catalog: jobs}
+	d := &deps{Config: cfg, id: cfg.Cluster.ID(), catalog: jobs, flush: cfg.Store.SyncMeta}
 	d.verify = verify.Verifier{Cluster: cfg.Cluster, Store: cfg.Store, Ledgers: cfg.Ledgers, Manifest: d.manifest}
 	l, err := newLoop(d)
 	if err != nil {
@@ -121,6 +124,9 @@ func New(cfg Config) (*Engine, error) {
 	d.reconciler = reconcile.New(reconcile.Config{
 		Cluster: cfg.Cluster, Catalog: jobs, Jobs: e, Logger: cfg.Logger, Grace: cmp.Or(cfg.Grace, scheduler.RepairGrace),
 	})
+	if d.heirs, err = heirs.New(heirs.Config{Cluster: cfg.Cluster, Store: cfg.Store, Jobs: e, Logger: cfg.Logger}); err != nil {
+		return nil, err
+	}
 	e.sweeper = &sweeper{loader: ld, resumed: make(chan struct{})}
 	cfg.Cluster.OnCapabilities(func(ctx context.Context) { e.loop.Post(ctx, e.loop.discovered) })
 	e.register(cfg.Cluster.Wire)
@@ -136,6 +142,7 @@ func (e *Engine) Run(ctx context.Context) {
 	wg.Go(func() {
 		e.sweeper.resume(ctx)
 		wg.Go(func() { e.reconciler.Run(ctx) })
+		wg.Go(func() { e.heirs.Run(ctx) })
 		e.sweeper.run(ctx)
 	})
 	e.loop.run(ctx)
@@ -189,7 +196,7 @@ func (e *Engine) SendLedger(ctx context.Context, id protocol.CID) error {
 		return err
 	}
 	e.withJob(ctx, id, func(now time.Time, j *job) {
-		if e.life(j.plan.Manifest) >= scheduler.Expired {
+		if e.life(j.plan.Manifest) >= scheduler.Expired || j.isHeld() {
 			return
 		}
 		e.loop.refreshIfStale(now)

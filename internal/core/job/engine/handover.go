@@ -17,7 +17,8 @@ import (
 // This file has the engine's part in the comparison of catalogs; see package reconcile.
 
 // Compare compares a peer's versions of jobs with this node's. It loads no job. A job whose end this node knows, but not
-// its result, counts as unknown, because the node is no copy of it.
+// its result, counts as unknown, because the node is no copy of it. So does a job that this node holds, unless the peer
+// knows its end.
 func (e *Engine) Compare(ctx context.Context, theirs []protocol.JobVersion) (*protocol.Comparison, error) {
 	type copyOfJob struct {
 		version     protocol.Digest
@@ -46,7 +47,7 @@ func (e *Engine) Compare(ctx context.Context, theirs []protocol.JobVersion) (*pr
 		switch {
 		case known && own.version != v.Digest:
 			c.Different = append(c.Different, v.Job)
-		case !known || own.lacksResult:
+		case !known || own.lacksResult, own.version == (protocol.Digest{}) && e.Holds(v.Job):
 			c.Unknown = append(c.Unknown, v.Job)
 		}
 	}
@@ -161,7 +162,11 @@ func (e *Engine) HandOverJobs(ctx context.Context, forGood bool, progress func(d
 	if err := e.do(ctx, func(time.Time) { e.loop.writer.archiveEnded(e.loop.jobs) }); err != nil {
 		return 0, err
 	}
-	return e.reconciler.Leave(ctx, forGood, progress)
+	stranded, why = e.reconciler.Leave(ctx, forGood, progress)
+	if held := e.heirs.Len(); forGood && held > 0 && why == nil {
+		return held, fmt.Errorf("%d of its jobs wait for the nodes that took them over; see meshnode job ls", held)
+	}
+	return stranded, why
 }
 
 // Shortage is reconcile.Reconciler.Shortage.

@@ -77,14 +77,15 @@ func (hb *heartbeater) owe(coordinator peer.ID) {
 }
 
 // addVouches tells the coordinators that rank after this node that it leads all the jobs that it should, loaded or not.
-// A node with a full disk may have refused some of those, so it leaves it to the others to take over what it does not list.
+// A node with a full disk may have refused some of those, and one that has just started may hold some. Either leaves it to
+// the others to take over what it does not list.
 func (hb *heartbeater) addVouches(now time.Time, out pingRound) {
 	parking := &hb.loop.parking
 	followers := parking.followers(now)
 	if len(followers) == 0 || parking.isWaking(now) {
 		return
 	}
-	if hb.loop.writer.unwritten || hb.Store.Room() != nil {
+	if hb.loop.writer.unwritten || hb.Store.Room() != nil || hb.heirs.Len() > 0 {
 		return
 	}
 	for _, id := range followers {
@@ -139,7 +140,7 @@ func (hb *heartbeater) listCoordinated(now time.Time) {
 			hb.isTransient = true
 			continue
 		}
-		if !slices.Contains(coordinators, hb.id) || jobs[at].coordinator.Dormant() {
+		if !slices.Contains(coordinators, hb.id) || jobs[at].coordinator.Dormant() || jobs[at].isHeld() {
 			continue
 		}
 		for _, id := range coordinators {

@@ -50,6 +50,8 @@ type job struct {
 	exitLogs  []func()         // see keepLog
 	preparing preparing.Reports
 
+	unflushedFinals int // see flushFinal
+
 	// unbegun is the commit that this node has signed for a round that has not succeeded yet, or nil.
 	unbegun *ledger.Fact
 
@@ -83,6 +85,9 @@ type job struct {
 	used        time.Time
 	archived    bool // the catalog has a current summary
 }
+
+// isHeld reports whether this node must not mention the job to others; see package heirs.
+func (j *job) isHeld() bool { return !j.ended && j.coordinator.AwaitsHeirs() }
 
 // state returns the job's status as this node sees it.
 func (j *job) state(now time.Time) protocol.JobState {
@@ -152,6 +157,7 @@ func (l *loop) newJob(now time.Time, id protocol.CID, m *protocol.Manifest) *job
 		l.members.refreshRemote()
 	}
 	j.coordinator.SetAwake(l.awake)
+	j.coordinator.SetAwaitsHeirs(now, l.Holds(id))
 	if l.Cluster.NeedsMajority() && l.Cluster.IsLocal(j.home) {
 		j.coordinator.RequireMajority()
 	}
@@ -250,6 +256,9 @@ func (l *loop) reassign(now time.Time, j *job) {
 // announce sends a digest of a job's ledger to its coordinators. Those that do not know the job
 // load it.
 func (l *loop) announce(j *job) {
+	if j.isHeld() {
+		return
+	}
 	coordinators := j.coordinator.Stewards()
 	for _, id := range l.Cluster.Others(coordinators) {
 		l.send(id, j.plan.Ledger.Announce(slices.Contains(coordinators, l.id), true))
@@ -312,6 +321,9 @@ func (l *loop) merge(now time.Time, j *job, b ledger.Batch, fromDisk bool) {
 	} else {
 		l.writer.write(j, added)
 	}
+	if !fromDisk && slices.ContainsFunc(added.Facts, isFinal) {
+		l.flushFinal(j)
+	}
 	l.pruneDisk(j, added)
 	if stopped && !j.ended {
 		l.perform(now, l.worker.Unqueue(j.plan.Job))
@@ -351,6 +363,8 @@ func (l *loop) merge(now time.Time, j *job, b ledger.Batch, fromDisk bool) {
 	}
 	j.noteMilestone()
 }
+
+func isFinal(f ledger.Fact) bool { return f.Body.Kind == protocol.Final }
 
 // failedAt returns the time from which the delay after a failed run counts. A job that was parked for that delay must
 // not wait for it again.
@@ -423,7 +437,7 @@ func (l *loop) evictOldest(now time.Time, idle time.Duration, limit int) (evicte
 	l.writer.archiveEnded(l.jobs)
 	var unused []*job
 	for _, j := range l.jobs {
-		if j.ended && j.archived && now.Sub(j.used) >= idle {
+		if j.ended && j.archived && j.unflushedFinals == 0 && now.Sub(j.used) >= idle {
 			unused = append(unused, j)
 		}
 	}

@@ -67,6 +67,7 @@ type loop struct {
 	heartbeater heartbeater
 	spans       spanRunner
 	writer      ledgerWriter
+	flushes     flushQueue
 
 	awake   time.Time // when the node started or last woke
 	stepped time.Time // the wall-clock time of the last step
@@ -90,6 +91,7 @@ func newLoop(d *deps) (*loop, error) {
 	l.dispatcher = dispatcher{deps: d, loop: l}
 	l.heartbeater = heartbeater{deps: d, loop: l}
 	l.writer = ledgerWriter{deps: d}
+	l.flushes = flushQueue{loop: l}
 	l.spans = spanRunner{deps: d, loop: l, running: map[jobTask]*startedTask{}}
 	l.spans.replicas = &service.Host{}
 	l.spans.executor = executor.New(executor.Config{
@@ -267,7 +269,7 @@ func (l *loop) tick(now time.Time) {
 		l.refreshIfStale(now)
 		l.loans.borrow(now)
 	}
-	l.dispatcher.acks.flush(now, l.send)
+	l.dispatcher.acks.flush(now, l.acknowledge)
 	l.finishStep(now)
 }
 

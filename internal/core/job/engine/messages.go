@@ -209,12 +209,13 @@ func (in *dispatcher) onDone(now time.Time, from peer.ID, d *protocol.Done, b le
 	b, isWhole := in.loop.withoutPremature(now, j, from, b)
 	in.loop.add(now, j, b)
 	in.loop.correct(j, from, b)
+	in.loop.heardOf(now, j, from)
 	if d.Number > 0 && isWhole && len(j.unwritten) == 0 { // an acknowledgment promises that the records are on disk
 		root := in.loop.confirm(now, j)
 		mayWait := !j.ended && !root.Defined() // while the job runs, the loop ticks often enough to batch acknowledgments
 		if ack := in.acks.add(replyKey{peer: from, job: d.Job}, d.Number, mayWait); ack != nil {
 			ack.Root = root
-			in.loop.send(from, ack)
+			in.loop.acknowledge(from, ack)
 		}
 	}
 }
@@ -228,6 +229,7 @@ func (in *dispatcher) onAnnounce(now time.Time, from peer.ID, a *protocol.Announ
 		return
 	}
 	j.used = now
+	in.loop.heardOf(now, j, from)
 	to := replyKey{peer: from, job: a.Job}
 	allowed := in.replies.allow(now, to)
 	a.Want = a.Want && allowed

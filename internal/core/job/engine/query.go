@@ -43,13 +43,22 @@ func (e *Engine) State(ctx context.Context, id protocol.CID) *protocol.JobState 
 // states is State for several jobs. It reads the disk outside the loop.
 func (e *Engine) states(ctx context.Context, jobs []protocol.CID) []*protocol.JobState {
 	states, parked := make([]*protocol.JobState, len(jobs)), make([]*parkedJob, len(jobs))
+	var unflushed []int
 	isCurrent := e.loop.Do(ctx, func(now time.Time) {
 		for i, id := range jobs {
 			states[i], parked[i] = e.loop.stateOf(now, id), e.loop.parking.describe(now, id)
+			if j := e.loop.jobs[id]; j != nil && j.unflushedFinals > 0 {
+				unflushed = append(unflushed, i)
+			}
 		}
 	})
 	if !isCurrent {
 		return states
+	}
+	if len(unflushed) > 0 && e.flush() != nil { // a power failure could still undo these ends
+		for _, i := range unflushed {
+			states[i].State = protocol.StateProvisional
+		}
 	}
 
 	storing := sync.OnceValue(e.Cluster.Storing)
@@ -58,6 +67,9 @@ func (e *Engine) states(ctx context.Context, jobs []protocol.CID) []*protocol.Jo
 			states[i] = e.storedState(ctx, id, parked[i])
 		}
 		st := states[i]
+		if st != nil {
+			e.describeHold(st)
+		}
 		lacksCoordinator := st != nil && (st.State.Ended() || parked[i] != nil) // which would follow the members
 		if lacksCoordinator && e.Cluster.IsLocal(st.Region) {
 			st.Stewards = e.Cluster.PortableCoordinators().Stewards(id, st.Wanted, storing())
@@ -275,15 +287,17 @@ func (j *job) brief(now time.Time) protocol.JobBrief {
 	return b
 }
 
-// Stalled returns the jobs that this node actively coordinates and in which nothing runs, and its
+// Stalled returns the jobs that this node actively coordinates or holds, and in which nothing runs, and its
 // services and schedules.
 func (e *Engine) Stalled(ctx context.Context) (out []protocol.JobState) {
 	e.loop.Do(ctx, func(now time.Time) {
 		for j := range e.loop.open.all() {
-			if !j.coordinator.Acting() {
+			if !j.coordinator.Acting() && !j.isHeld() {
 				continue
 			}
-			if st := j.state(now); st.Waiting != "" || j.plan.Manifest.Traits().Standing {
+			st := j.state(now)
+			e.describeHold(&st)
+			if st.Waiting != "" || j.plan.Manifest.Traits().Standing {
 				out = append(out, st)
 			}
 		}

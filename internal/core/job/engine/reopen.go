@@ -88,6 +88,7 @@ func (l *loop) correct(j *job, to peer.ID, sent ledger.Batch) {
 }
 
 // TakeOver lets this node and the portable nodes that it reaches run a job, until they next meet a stationary one.
+// It also ends the hold of a job that this node has left to others at its last stop.
 // It fails with api.ErrUnknownJob, api.ErrEnded and api.ErrInput.
 func (e *Engine) TakeOver(ctx context.Context, id protocol.CID) error {
 	if err := replica.CheckCID(id); err != nil {
@@ -116,11 +117,20 @@ func (l *loop) takeOver(now time.Time, j *job) error {
 	if j.ended {
 		return api.ErrEnded
 	}
-	if !l.Cluster.Portable(l.id) {
-		return fmt.Errorf("%w: this node is stationary, and takes jobs over by itself; only a portable node waits to be told", api.ErrInput)
+	wasHeld := j.isHeld()
+	if wasHeld {
+		l.heirs.Release(j.plan.Job)
+		j.coordinator.SkipNews(now)
+		l.followHold(now, j)
 	}
+
 	effects := j.coordinator.TakeOver(now)
-	if effects == nil {
+	switch {
+	case effects == nil && wasHeld:
+		return nil
+	case !l.Cluster.Portable(l.id):
+		return fmt.Errorf("%w: this node is stationary, and takes this job over by itself", api.ErrInput)
+	case effects == nil:
 		return fmt.Errorf("%w: the job does not wait for a stationary node; meshnode job status says what it is doing", api.ErrInput)
 	}
 

@@ -43,7 +43,7 @@ func (q *ackQueue) add(to replyKey, number uint64, mayWait bool) *protocol.Ack {
 func (q *ackQueue) pending() bool { return len(q.owed) > 0 }
 
 // flush sends the queued acknowledgments if they are due.
-func (q *ackQueue) flush(now time.Time, send func(peer.ID, protocol.Message)) {
+func (q *ackQueue) flush(now time.Time, send func(peer.ID, *protocol.Ack)) {
 	if len(q.owed) == 0 || now.Sub(q.flushed) < protocol.AckEvery {
 		return
 	}

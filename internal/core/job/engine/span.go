@@ -328,6 +328,6 @@ func (sr *spanRunner) publishReceipts(now time.Time, id protocol.CID, receipts [
 	sr.loop.worker.Told(id, tasks...) // even if the job has been removed
 	if j != nil {
 		sr.loop.forward(now, j, b)
-		sr.loop.perform(now, j.coordinator.Confirmed(now, sr.id, sr.loop.confirm(now, j)))
+		sr.loop.confirmOwn(now, j)
 	}
 }

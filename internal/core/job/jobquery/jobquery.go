@@ -154,4 +154,3 @@ func (q *Query) Apply(list *api.JobList) {
 	list.Jobs = kept
 	list.Filtered = true
 }
-

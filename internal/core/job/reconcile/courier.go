@@ -53,7 +53,7 @@ func (c *courier) deliver(ctx context.Context, rows []catalog.Row) (differed, di
 		}
 		differed = slices.Concat(differed, different, unknown)
 
-		unknown = slices.DeleteFunc(unknown, isLeftToRepair)
+		unknown = slices.DeleteFunc(unknown, func(r catalog.Row) bool { return isLeftToRepair(r) || c.isHeld(r) })
 		for batch := range slices.Chunk(slices.Concat(different, unknown), protocol.MaxHandedJobs) {
 			if !c.isLeaving {
 				batch = c.withoutLoaded(ctx, batch)
@@ -70,6 +70,10 @@ func (c *courier) deliver(ctx context.Context, rows []catalog.Row) (differed, di
 
 // isLeftToRepair reports whether repair gives a job to the nodes that lack it, together with its result.
 func isLeftToRepair(r catalog.Row) bool { return !r.IsSelfContained && r.Phase != protocol.PhaseOpen }
+
+func (c *courier) isHeld(r catalog.Row) bool {
+	return r.Phase == protocol.PhaseOpen && c.cfg.Jobs.Holds(r.Job)
+}
 
 func (c *courier) withoutLoaded(ctx context.Context, rows []catalog.Row) []catalog.Row {
 	jobs := make([]protocol.CID, len(rows))

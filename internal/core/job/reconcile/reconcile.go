@@ -43,6 +43,8 @@ const (
 type Jobs interface {
 	// WithoutLoaded leaves out the open jobs that are in memory. Those announce themselves.
 	WithoutLoaded(ctx context.Context, jobs []protocol.CID) []protocol.CID
+	// Holds reports whether this node must not give an open job to nodes that lack it; see package heirs.
+	Holds(job protocol.CID) bool
 	// Pack returns a job as it is on disk. It reports false if the job does not fit in one message.
 	Pack(ctx context.Context, job protocol.CID) (protocol.HandedJob, bool)
 	// Exchange loads a job, and starts to merge its ledger with a peer's.

@@ -108,7 +108,7 @@ var (
 	CancelTask = action[Task]("POST /v1/jobs/{cid}/task/cancel")
 	// Stop returns once no further task will start. The job ends when its running tasks do.
 	Stop = action[protocol.CID]("POST /v1/jobs/{cid}/stop")
-	// TakeOver lets a portable node run the job although it reaches no stationary one. It fails with
+	// TakeOver lets this node run a job that waits for absent nodes. It fails with
 	// `job_ended` or `bad_input`.
 	TakeOver = action[protocol.CID]("POST /v1/jobs/{cid}/takeover")
 	// RemoveJob deletes a job that has ended, and returns `{"job", "name", "unconfirmed"}` as in
