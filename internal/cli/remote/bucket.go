@@ -74,7 +74,7 @@ func (c *Client) bucketOf(url string) (b *bucket, key string, err error) {
 func (b *bucket) useRegion(region string) error {
 	core, err := minio.NewCore(b.settings.endpoint.Host, &minio.Options{
 		Creds: b.settings.credentials, Secure: b.settings.endpoint.Scheme == location.HTTPS, Region: region,
-		Transport: withoutExpires{pacedTransport{b.transport, b.server}}, BucketLookup: b.settings.addressing,
+		Transport: checkedTransport{withoutExpires{pacedTransport{b.transport, b.server}}}, BucketLookup: b.settings.addressing,
 		MaxRetries: 1, // server.retry has the policy
 	})
 	if err == nil {
@@ -122,14 +122,14 @@ var word = regexp.MustCompile(`^[A-Za-z][A-Za-z0-9-]{0,63}$`)
 
 // explain converts an error of the S3 library.
 func (b *bucket) explain(err error) error {
+	if failed, ok := errors.AsType[*answerError](err); ok {
+		return failed.reason
+	}
 	answer := minio.ToErrorResponse(err)
 	if answer.StatusCode == 0 && answer.Code == "" {
 		return requestError(err)
 	}
-	refusal := &statusError{status: answer.StatusCode}
-	if word.MatchString(answer.Code) {
-		refusal.code = answer.Code
-	}
+	refusal := refusalOf(answer.StatusCode, answer.Code)
 	switch {
 	case refusal.code == minio.NoSuchKey:
 		return cause.Mark(refusal, fs.ErrNotExist)

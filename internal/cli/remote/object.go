@@ -196,6 +196,8 @@ func (r *Reader) readOnce(p []byte) (int, error) {
 		return n, nil
 	case err == nil:
 		return n, nil
+	case size < 0 && errors.Is(err, errNoEnd):
+		return 0, err
 	}
 	_ = r.Close() // it has failed already
 	if n > 0 {
@@ -240,6 +242,9 @@ func (r *Reader) resume() error {
 	if err != nil {
 		_ = rest.body.Close() // nothing was written
 		return err
+	}
+	if r.Object.Size < 0 {
+		r.Object.Size = rest.version.Size // the range may stop before the end
 	}
 	r.body = rest.body
 	return nil

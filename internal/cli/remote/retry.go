@@ -86,8 +86,19 @@ type statusError struct {
 	code   string // S3's name for it, or ""
 }
 
+// refusalOf returns a refusal with S3's code, unless that is more than a word.
+func refusalOf(status int, code string) *statusError {
+	if !word.MatchString(code) {
+		code = ""
+	}
+	return &statusError{status: status, code: code}
+}
+
 func (e *statusError) Error() string {
 	text := fmt.Sprintf("the server answered %d %s", e.status, http.StatusText(e.status))
+	if e.status == http.StatusOK {
+		text += " with an error"
+	}
 	if e.code != "" {
 		text += " (" + e.code + ")"
 	}
@@ -100,7 +111,7 @@ func (e *statusError) Is(target error) bool {
 		return false
 	}
 	switch e.code {
-	case "InternalError", "RequestTimeout", "SlowDown", "IncompleteBody", "BadDigest":
+	case "InternalError", "ServiceUnavailable", "RequestTimeout", "SlowDown", "IncompleteBody", "BadDigest":
 		return true
 	case "ConditionalRequestConflict", "OperationAborted": // another request for the object was in progress
 		return true

@@ -9,7 +9,6 @@ import (
 	"net/http"
 	"net/url"
 	"path"
-	"slices"
 	"strings"
 	"sync/atomic"
 
@@ -122,6 +121,10 @@ func (f *webFile) request(ctx context.Context, u *url.URL, method string, header
 		_ = r.Body.Close() // it is an error page
 		return nil, &statusError{status: r.StatusCode}
 	}
+	if err := refuseErrorDocument(r); err != nil {
+		_ = r.Body.Close() // nothing was written
+		return nil, err
+	}
 	return r, nil
 }
 
@@ -185,8 +188,8 @@ func (f *webFile) get(ctx context.Context, offset int64, v Version) (response, e
 		return response{}, err
 	}
 	found, err := f.responseOf(r)
-	if err == nil && found.version.Size < 0 && !slices.Contains(r.TransferEncoding, "chunked") {
-		err = cause.WithHint(errors.New("the server does not say where the file ends, so a part could pass for all of it"), pipeHint)
+	if err == nil && found.version.Size < 0 && endsWithConnection(r) {
+		err = cause.WithHint(errNoEnd, pipeHint)
 	}
 	if err == nil && offset == 0 {
 		err = f.refuseWebPage(&found, r.Header.Get("Content-Type"))
