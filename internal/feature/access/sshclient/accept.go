@@ -16,7 +16,7 @@ const (
 )
 
 // Accept serves each connection of a forward's listener in a goroutine. It returns when the listener is closed
-// and those have returned. It complains once about each series of failures.
+// and those have returned. It complains once about each series of failures. For TCP, see ResetByDefault.
 func Accept(listener net.Listener, serve func(net.Conn), complain func(text string)) {
 	var open sync.WaitGroup
 	defer open.Wait()
@@ -32,6 +32,9 @@ func Accept(listener net.Listener, serve func(net.Conn), complain func(text stri
 		if failing = err != nil; failing {
 			time.Sleep(acceptPause)
 			continue
+		}
+		if tcp, ok := conn.(TCPConn); ok {
+			conn = ResetByDefault(tcp)
 		}
 		slots <- struct{}{}
 		open.Go(func() {

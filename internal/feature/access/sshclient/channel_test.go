@@ -127,3 +127,33 @@ func TestOtherClientsNeedNotConfirm(t *testing.T) {
 	ok(t, conn.Close())
 	wantEnd(t, "the task", task, io.EOF)
 }
+
+// TestAcceptedConnectionEndsOnlyOnPurpose closes a descriptor as the system does for a process that is killed.
+func TestAcceptedConnectionEndsOnlyOnPurpose(t *testing.T) {
+	for name, c := range map[string]struct {
+		isComplete bool
+		want       error
+	}{
+		"after CloseWrite":   {true, io.EOF},
+		"without CloseWrite": {false, syscall.ECONNRESET},
+	} {
+		listener, err := net.Listen("tcp", "127.0.0.1:0")
+		ok(t, err)
+		defer listener.Close()
+		serve := func(conn net.Conn) {
+			defer conn.Close()
+			_, _ = conn.Read(make([]byte, 1)) // the client's dial has then returned
+			if c.isComplete {
+				_ = conn.(TCPConn).CloseWrite()
+			}
+		}
+		go Accept(listener, serve, func(text string) { t.Error(text) })
+
+		client, err := net.Dial("tcp", listener.Addr().String())
+		ok(t, err)
+		defer client.Close()
+		_, err = client.Write([]byte{1})
+		ok(t, err)
+		wantEnd(t, name+", the client", client, c.want)
+	}
+}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/feature/access/attach"
+	"github.com/meshnode/meshnode/internal/feature/access/sshclient"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -54,7 +55,7 @@ func (a attached) Dial(ctx context.Context, port int) (Socket, error) {
 	if err != nil {
 		return nil, err
 	}
-	return conn, nil
+	return sshclient.ResetByDefault(conn), nil
 }
 
 func (a attached) Start(ctx context.Context, r attach.Request) (*Process, error) {
