@@ -68,16 +68,44 @@ func handleEntering(mux *http.ServeMux, n *node.Node) {
 			return err
 		}
 		defer remote.Close()
-		conn, in, err := accept()
-		if err != nil {
-			return err
+		defer context.AfterFunc(r.Context(), func() { sshclient.Reset(remote) })()
+		if r.Header.Get(route.HeaderSocket) == "tcp" {
+			return carryOverTCP(r.Context(), accept, remote)
 		}
-		defer context.AfterFunc(r.Context(), func() { _ = errors.Join(conn.Close(), remote.Close()) })()
-		// Reading beyond the buffer of in would cancel the request when the client closes its sending direction.
-		early := io.LimitReader(in, int64(in.Buffered()))
-		sshclient.Join(hijacked{conn.(halfCloser), io.MultiReader(early, conn)}, remote)
-		return nil
+		return carryInline(r.Context(), accept, remote)
 	})
+}
+
+// carryOverTCP joins remote to the TCP connection that the client sends.
+func carryOverTCP(ctx context.Context, accept route.Accept, remote net.Conn) error {
+	conn, _, err := accept(route.HeaderSocket + ": tcp")
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
+	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
+
+	tcp, err := localapi.ReceiveTCP(conn)
+	if err != nil {
+		return err
+	}
+	client := sshclient.ResetByDefault(tcp)
+	defer context.AfterFunc(ctx, func() { _ = client.Close() })()
+	sshclient.Join(client, remote)
+	return nil
+}
+
+// carryInline joins remote to the request's own connection.
+func carryInline(ctx context.Context, accept route.Accept, remote net.Conn) error {
+	conn, in, err := accept()
+	if err != nil {
+		return err
+	}
+	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
+	// Reading beyond the buffer of in would cancel the request when the client closes its sending direction.
+	early := io.LimitReader(in, int64(in.Buffered()))
+	sshclient.Join(hijacked{conn.(halfCloser), io.MultiReader(early, conn)}, remote)
+	return nil
 }
 
 func dialPort(ctx context.Context, n *node.Node, q route.Port) (net.Conn, error) {

@@ -42,12 +42,11 @@ class Connection:
         self._own = own
         self._waits = waits
 
-    def upgrade(self, path: str = "/v1/calls", protocol: str = "meshnode-calls/1", job: str = "") -> bytes:
+    def upgrade(self, path: str = "/v1/calls", protocol: str = "meshnode-calls/1", *headers: str) -> bytes:
         """Switches a connection to the node's local API to another protocol, and returns the response's header."""
         release.check(self.directory, self.handshake)
         request = f"POST {path} HTTP/1.1\r\nHost: meshnode\r\nConnection: Upgrade\r\nUpgrade: {protocol}\r\n"
-        if job:  # whose task makes the request
-            request += f"X-Meshnode-Job: {job}\r\n"
+        request += "".join(f"{header}\r\n" for header in headers)
         head = self.handshake(f"{request}{release.STRICT}\r\nContent-Length: 0\r\n\r\n".encode())
         status = head.split(b" ", 2)[1]
         if status == b"101":

@@ -94,6 +94,9 @@ var (
 	OpenSSH = upgrade[Script]("POST /v1/access/ssh", "meshnode-ssh/1")
 	// DialPort waits until the same script listens on `&port=`, by default the job's. It then carries one
 	// connection, with the protocol `meshnode-port/1`. After `&timeout_ms=`, it fails with `port_closed`.
+	// A Unix socket cannot be reset, so a client should send the header `X-Meshnode-Socket: tcp`. If the response
+	// repeats that, the client sends one byte with one end of a TCP connection as `SCM_RIGHTS`. The node then
+	// closes the Unix socket, carries the data over TCP, and resets that connection if the data is incomplete.
 	DialPort = upgrade[Port]("POST /v1/access/port", "meshnode-port/1")
 	// Forward balances over the service `?job=`, with the protocol `meshnode-forward/1`. The client sends one
 	// byte with a listening socket as `SCM_RIGHTS`, which the node serves until the client leaves. The node
@@ -203,6 +206,9 @@ type Service struct {
 
 // HeaderJob in a request to a route of /v1/access names the job whose task sends it.
 const HeaderJob = "X-Meshnode-Job"
+
+// HeaderSocket in a request to DialPort offers a TCP socket for the data, and in the response accepts it.
+const HeaderSocket = "X-Meshnode-Socket"
 
 // ForwardEvent is a line from Forward.
 type ForwardEvent struct {
