@@ -3,6 +3,7 @@ package mount
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"sync"
 	"syscall"
@@ -47,6 +48,10 @@ func (h *handle) Write(kernel context.Context, data []byte, off int64) (uint32, 
 	ctx, done := h.e.m.request(kernel)
 	defer done()
 	n, err := h.WriteAt(ctx, data, off)
+	isWriteBack := threadOf(kernel) == noThread
+	if err != nil && isWriteBack && h.e.m.failTask != nil {
+		h.e.m.failTask(fmt.Errorf("saving the mapped file %s: %w", h.Stat().Path, err))
+	}
 	return uint32(n), h.e.m.errno(err)
 }
 

@@ -8,6 +8,9 @@ import (
 	"github.com/meshnode/meshnode/internal/feature/tree/treefs"
 )
 
+// noThread is the caller of a request whose result may reach no process.
+const noThread = 0
+
 // rawFS acts on the request fields that go-fuse's node API does not pass on.
 type rawFS struct{ fuse.RawFileSystem }
 
@@ -26,9 +29,12 @@ func (r rawFS) Flush(cancel <-chan struct{}, in *fuse.FlushIn) fuse.Status {
 }
 
 // Write appends at the real end of the file. The kernel derives the offset for O_APPEND from its
-// cached size, which is outdated after a lock has moved the file to a newer version.
+// cached size, which is outdated after a lock has moved the file to a newer version. Write also marks
+// the pages of a mapped file with noThread.
 func (r rawFS) Write(cancel <-chan struct{}, in *fuse.WriteIn, data []byte) (uint32, fuse.Status) {
-	if in.Flags&syscall.O_APPEND != 0 && in.WriteFlags&fuse.WRITE_CACHE == 0 {
+	if in.WriteFlags&fuse.WRITE_CACHE != 0 {
+		in.Pid = noThread
+	} else if in.Flags&syscall.O_APPEND != 0 {
 		end := int64(treefs.AtEnd)
 		in.Offset = uint64(end)
 	}
