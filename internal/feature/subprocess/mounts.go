@@ -18,6 +18,8 @@ type ServeMount func(ctx context.Context, index int, device *os.File, failed fun
 
 // Mount is a file system that the parent serves.
 type Mount interface {
+	// Save saves the files that are open.
+	Save() error
 	// Settle saves all that was written. The processes that used the mount have exited.
 	Settle() error
 	// Close releases the mount, which the child has unmounted unless it was killed.
@@ -50,10 +52,14 @@ type runMounts struct {
 	ctx      context.Context // ends when the run's processes are gone; nil until the first mount
 	cancel   context.CancelFunc
 	requests sync.WaitGroup
-	served   map[int]Mount // owned by the request that is under way
 
-	mu   sync.Mutex // is held while a failure stops the run
-	over bool       // the run can no longer be stopped, because its child may be about to serve another
+	using   sync.Mutex // guards served and settled, and is held during a request or a save
+	served  map[int]Mount
+	settled bool // the last command has exited, and all that it wrote is saved
+
+	mu      sync.Mutex // is held while a failure stops the run
+	over    bool       // the run can no longer be stopped, because its child may be about to serve another
+	failure error      // the first one, even if the run was already stopped
 }
 
 // serveMount answers frameMount. Each command of a batch mounts again, and replaces the previous one's.
@@ -65,6 +71,9 @@ func (t *running) serveMount(content []byte) {
 		m.ctx = ctx
 		m.cancel = cancel
 		m.served = map[int]Mount{}
+		if t.run.Mounted != nil {
+			t.run.Mounted(t.saveMounts)
+		}
 	}
 	device, err := t.child.fds.Receive()
 	t.answerLater(func() error {
@@ -79,6 +88,7 @@ func (t *running) serveMount(content []byte) {
 			previous.Close()
 			delete(m.served, index)
 		}
+		m.settled = false
 		mount, err := t.plan.ServeMount(m.ctx, index, device, t.mountFailed)
 		if err == nil {
 			m.served[index] = mount
@@ -96,17 +106,42 @@ func (t *running) settleMounts() {
 				return err
 			}
 		}
+		t.mounts.settled = true
 		return nil
 	})
+}
+
+// saveMounts is the function that Run.Mounted receives. Any goroutine may call it.
+func (t *running) saveMounts() error {
+	m := &t.mounts
+	m.using.Lock()
+	defer m.using.Unlock()
+
+	if isRunning := m.ctx.Err() == nil; isRunning {
+		for _, mount := range m.served {
+			if err := mount.Save(); err != nil {
+				t.mountFailed(err)
+			}
+		}
+	}
+
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.failure == nil && m.over && !m.settled {
+		return Errorf(protocol.FailHost, "the command was killed, and what it wrote to its mounts may not be saved")
+	}
+	return m.failure
 }
 
 // answerLater answers a request from another goroutine, so that listen notices if the child is killed
 // while the tree is slow.
 func (t *running) answerLater(request func() error) {
 	t.mounts.requests.Go(func() {
+		t.mounts.using.Lock()
 		if err := request(); err != nil {
 			t.mountFailed(err)
 		}
+		t.mounts.using.Unlock()
 		_ = t.child.Send(frameReturn, nil) // listen notices if the child is gone
 	})
 }
@@ -122,6 +157,9 @@ func (t *running) mountFailed(err error) {
 	var classified *Error
 	if !errors.As(err, &classified) {
 		classified = Errorf(protocol.FailHost, "%v", err)
+	}
+	if t.mounts.failure == nil {
+		t.mounts.failure = classified
 	}
 	t.stop(classified)
 	t.tell(frameStop)
@@ -140,6 +178,8 @@ func (m *runMounts) finish() {
 
 // close releases the mounts, after the run's processes have been killed.
 func (m *runMounts) close() {
+	m.using.Lock()
+	defer m.using.Unlock()
 	for _, mount := range m.served {
 		mount.Close()
 	}

@@ -48,6 +48,9 @@ type Run struct {
 	Started func(dir string)
 	// Hosted, if set, is called when the program starts, with the ID of the child that runs it.
 	Hosted func(pid int)
+	// Mounted, if set, is called before the program starts, if it has mounts. The function save saves the files that
+	// are open in them, and stops the program if that fails. After the program's exit, it reports whether all was saved.
+	Mounted func(save func() error)
 	// Ended, if set, is called when the program has exited. Run then waits for any Read of In that
 	// is in progress, so Ended must unblock a Read that depends on the program.
 	Ended func()

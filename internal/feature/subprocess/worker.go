@@ -35,7 +35,8 @@ type Worker struct {
 	err    error
 
 	suspension suspension
-	mayKeep    atomic.Bool // see Keep
+	mayKeep    atomic.Bool                  // see Keep
+	saveMounts atomic.Pointer[func() error] // nil without mounts
 
 	mu     sync.Mutex
 	log    io.Writer
@@ -44,7 +45,7 @@ type Worker struct {
 }
 
 // StartWorker starts a worker whose standard error goes to log. It is stopped when ctx ends. The
-// function start gets a Run with only the streams, Hosted, Ended and Immediate, and must fill in the rest.
+// function start gets a Run with only the streams, Hosted, Mounted, Ended and Immediate, and must fill in the rest.
 func StartWorker(ctx context.Context, start Runner, log io.Writer) *Worker {
 	ctx, cancel := context.WithCancelCause(ctx)
 	theirIn, in := io.Pipe()
@@ -56,6 +57,7 @@ func StartWorker(ctx context.Context, start Runner, log io.Writer) *Worker {
 		_ = theirOut.Close()
 	}
 	r := Run{In: wholeFrames{theirIn}, Out: theirOut, Err: stream.Sink(w.writeLog), Hosted: w.host, Ended: hangUp, Immediate: true}
+	r.Mounted = func(save func() error) { w.saveMounts.Store(&save) }
 	w.suspension.stop = cancel
 	r.suspension = &w.suspension
 	go func() {
@@ -137,6 +139,15 @@ func (w *Worker) keptAs() string {
 		return ""
 	}
 	return w.key
+}
+
+// SaveMounts saves the files that the command has open in its mounts. Once the command has exited, it reports
+// whether all that it wrote was saved. An error means that the command has been stopped.
+func (w *Worker) SaveMounts() error {
+	if save := w.saveMounts.Load(); save != nil {
+		return (*save)()
+	}
+	return nil
 }
 
 // CloseInput ends the command's standard input, which asks it to exit.

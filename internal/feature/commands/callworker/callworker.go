@@ -67,6 +67,7 @@ func Start(ctx context.Context, run subprocess.Runner, r subprocess.Run, to call
 	}
 	start := func(ctx context.Context, w subprocess.Run) (subprocess.Report, error) {
 		r.In, r.Out, r.Err, r.Ended, r.Immediate = w.In, w.Out, w.Err, w.Ended, w.Immediate
+		r.Mounted = w.Mounted
 		return run(ctx, r)
 	}
 	c := &command{to: to, replies: make(chan []byte, 1), ended: make(chan struct{}), wake: make(chan struct{}, 1)}
@@ -115,11 +116,20 @@ func whyEnded(report subprocess.Report, err error) error {
 	return end
 }
 
-// Call implements calls.Program.
+// Call implements calls.Program. A call that is answered never runs again, so its files must be saved by then.
 func (c *command) Call(call []byte) ([]byte, error) {
 	c.inCall.Store(true)
 	_, _ = c.worker.Write(frame.Append(nil, calls.KindCall, call)) // fails only if the command has exited
-	return c.awaitReply()
+	reply, err := c.awaitReply()
+	if err != nil {
+		return nil, err
+	}
+	if err := c.worker.SaveMounts(); err != nil {
+		c.worker.Stop(err)
+		<-c.ended
+		return nil, c.err
+	}
+	return reply, nil
 }
 
 // awaitReply waits for kindHello or calls.KindReply.

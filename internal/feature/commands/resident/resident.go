@@ -35,6 +35,9 @@ func Run(ctx context.Context, p *subprocess.Pool, key string, start subprocess.R
 		s := &session{Task: t, worker: w, log: log, slots: p.Size()}
 		err = s.run(ctx)
 		p.Return(w, s.reusable)
+		if err == nil && key == "" { // the worker has exited, and only that has written back its mapped files
+			return w.SaveMounts()
+		}
 		// An idle worker may have been killed, for example to free memory.
 		diedWhileIdle := err != nil && reused && !t.Begun
 		if !diedWhileIdle || ctx.Err() != nil {

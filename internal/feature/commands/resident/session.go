@@ -113,6 +113,9 @@ func (s *session) run(ctx context.Context) error {
 	s.inputs = make([]input, len(s.Inputs))
 	keep := context.AfterFunc(ctx, func() { s.worker.Stop(nil) })
 	err := s.serve()
+	if err == nil {
+		err = s.worker.SaveMounts() // once the worker is stopped, a save has only seconds
+	}
 	for i := range s.inputs {
 		s.inputs[i].release()
 	}

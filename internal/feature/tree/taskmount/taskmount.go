@@ -143,6 +143,13 @@ type served struct {
 	unmounted <-chan struct{}
 }
 
+func (m *served) Save() error {
+	if err := m.files.Save(m.ctx); err != nil {
+		return unsaved(m.path, err)
+	}
+	return nil
+}
+
 func (m *served) Settle() error {
 	if err := m.files.Settle(m.ctx); err != nil {
 		return unsaved(m.path, err)
