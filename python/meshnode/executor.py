@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import collections
 import concurrent.futures
+import contextlib
 import itertools
 import multiprocessing.pool
 import operator
@@ -267,8 +268,9 @@ def _finish() -> None:
         if interrupted():
             pool.terminate()
         pool.close()
-    for pool in pools:
-        pool.join()
+    with contextlib.ExitStack() as joins:  # an error of one pool must not cut off the others
+        for pool in pools:
+            joins.callback(pool.join)
 
 
 _finishing = threading.Lock()

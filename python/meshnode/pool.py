@@ -215,7 +215,10 @@ class Pool(multiprocessing.pool.Pool):
         self._terminate()
 
     def join(self) -> None:
-        """Waits for the workers to exit. Call close or terminate first."""
+        """Waits for the workers to exit. Call close or terminate first.
+
+        After close, it raises MeshError if a worker could not save a file in a mount while it exited.
+        """
         if self._state == _stdlib.RUN:
             raise ValueError("Pool is still running")
         if self._state not in (_stdlib.CLOSE, _stdlib.TERMINATE):

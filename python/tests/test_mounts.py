@@ -8,6 +8,7 @@ from __future__ import annotations
 import contextlib
 import json
 import os
+import shlex
 import shutil
 import signal
 import subprocess
@@ -21,7 +22,7 @@ from typing import Any, ClassVar
 import machines
 
 import meshnode
-from meshnode._client import placement
+from meshnode._client import api, placement
 
 _NOBODY = 65534
 _LONG = bool(os.environ.get("MESHNODE_TEST_LONG"))
@@ -37,6 +38,8 @@ _MACHINES = {
     "guest": (0, "600", []),
     "full1": (0, "600", ["--sandbox", "--store-quota", "16MiB"]),
     "full2": (0, "600", ["--sandbox", "--store-quota", "16MiB"]),
+    "full3": (0, "600", ["--sandbox", "--store-quota", "16MiB"]),
+    "full4": (0, "600", ["--sandbox", "--store-quota", "16MiB"]),
     "worker": (0, "600", ["--sandbox"]),
 }
 _KINDS = ("boxed", "open", "root") if _LONG else ("boxed", "open")
@@ -53,9 +56,27 @@ mount --bind /dev/shm/fuse /dev/fuse
 exec setpriv --reuid "$user" --regid "$user" --clear-groups "$@"
 """
 
-_PRELUDE = """
-import errno, os, sys, time
-import meshnode
+_HELPERS = """
+import atexit, ctypes, errno, mmap, os, subprocess, sys, time
+
+def keep_open(path, data):
+    os.write(os.open(path, os.O_WRONLY | os.O_CREAT), data)
+
+def keep_mapped(path, data):  # unlike the module mmap, it leaves no descriptor
+    c_mmap = ctypes.CDLL(None).mmap
+    c_mmap.restype = ctypes.c_void_p
+    c_mmap.argtypes = ctypes.c_void_p, ctypes.c_size_t, ctypes.c_int, ctypes.c_int, ctypes.c_int, ctypes.c_long
+    with open(path, "w+b") as file:
+        file.truncate(len(data))
+        address = c_mmap(None, len(data), mmap.PROT_READ | mmap.PROT_WRITE, mmap.MAP_SHARED, file.fileno(), 0)
+    ctypes.memmove(address, data, len(data))
+
+def overfill_open():
+    keep_open("/out/open", os.urandom(20_000_000))
+
+def overfill_mapped():  # each file is first saved with zeros, which must fit
+    for number in range(20):
+        keep_mapped(f"/out/mapped{number}", os.urandom(1_000_000))
 
 def wait_for(path):
     for _ in range(3000):
@@ -165,7 +186,7 @@ class TestMounts(unittest.TestCase):
 
     def python(self, program: str, on: str = "laptop") -> subprocess.CompletedProcess[str]:
         home = self.root / on
-        (home / "main.py").write_text(_PRELUDE + textwrap.dedent(program))
+        (home / "main.py").write_text("import meshnode" + _HELPERS + textwrap.dedent(program))
         package = os.path.dirname(os.path.dirname(meshnode.__file__))
         env = {**os.environ, "MESHNODE_DIR": str(home / ".meshnode"), "PYTHONPATH": package}
         return subprocess.run(
@@ -419,6 +440,92 @@ f = open("/out/mapped", "w+b"); f.truncate(4); m = mmap.mmap(f.fileno(), 4); f.c
         done = self.python(program, on="full2")
         self.assertNotEqual(done.returncode, 0)
         self.assertIn("mesh:/unsaved/large could not be saved", done.stderr)
+
+    def test_files_that_outlast_a_call_are_saved(self) -> None:
+        self.directory("kept")
+        done = self.python("""
+            def write():
+                keep_open("/out/open", b"open")
+                keep_mapped("/out/mapped", b"mapped")
+                atexit.register(keep_open, "/out/last", b"last")
+
+            def read(*names):
+                for name in names:
+                    command = [os.environ["MESHNODE_BIN"], "--dir", os.environ["MESHNODE_DIR"], "fs", "cat"]
+                    print(subprocess.check_output([*command, "/kept/" + name], text=True))
+
+            with meshnode.Executor(1, nodes="boxed", env="node", mounts="mesh:/kept:/out:rw") as executor:
+                executor.submit(write).result()
+                read("open", "mapped")
+            read("last")
+        """)
+        self.assertEqual((done.stdout, done.stderr, done.returncode), ("open\nmapped\nlast\n", "", 0))
+
+    @_slow
+    def test_failed_save_of_a_file_that_outlasts_a_call(self) -> None:
+        self.start_full("full3")
+        program = """
+            def overfill_at_exit():
+                atexit.register(keep_open, "/out/last", os.urandom(20_000_000))
+
+            def overfill_in_child():
+                code = "import os; os.write(os.open('/out/child', os.O_RDWR | os.O_CREAT), os.urandom(20_000_000))"
+                command = [sys.executable, "-uc", code + "; print(); input()"]
+                sys.child = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE)
+                sys.child.stdout.readline()
+
+            with meshnode.Pool(1, env="node", mounts="mesh:/unsaved:/out:rw") as pool:
+                pool.apply({})
+                {}
+        """
+        for name, task, then in [
+            ("open", "overfill_open", ""),
+            ("child", "overfill_in_child", ""),
+            ("last", "overfill_at_exit", "pool.close(); pool.join()"),
+            ("mapped", "overfill_mapped", ""),
+        ]:
+            with self.subTest(name):
+                done = self.python(program.format(task, then), on="full3")
+                self.assertNotEqual(done.returncode, 0)
+                self.assertRegex(done.stderr, rf"mesh:/unsaved/{name}\d* could not be saved")
+
+    def resident(self, task: str, mount: str, node: str, on: str = "laptop") -> subprocess.CompletedProcess[str]:
+        """Runs a job whose resident command runs a line of Python, reports success, and stays."""
+        self.must("fs", "put", "--force", "../laptop/source/secret", "/input", on=on)
+        steps = [_HELPERS, "os.read(0, 1)", task, r"os.write(1, b'\0\0\0\1E')", "time.sleep(600)"]
+        spec = {
+            "map": {"kind": "exec", "command": shlex.join(["python3", "-c", "\n".join(steps)]), "resident": True},
+            "inputs": ["mesh:/input"],
+            "require": placement.check(mounts=mount, nodes=node),
+        }
+        with api.at(str(self.root / on / ".meshnode")):
+            return self.ask("job", "wait", api.finish("/v1/jobs", spec)["job"], on=on)
+
+    @_slow
+    def test_resident_command_is_done_once_its_files_are_saved(self) -> None:
+        self.directory("resident")
+        done = self.resident("keep_mapped('/out/mapped', b'text')", "mesh:/resident:/out:rw", "boxed")
+        self.assertEqual(done.returncode, 0, done.stderr)
+        self.assertEqual(self.must("fs", "cat", "/resident/mapped"), "text")
+
+        self.start_full("full4")
+        done = self.resident("overfill_open()", "mesh:/unsaved:/out:rw", "full4", on="full4")
+        self.assertNotEqual(done.returncode, 0)
+        self.assertIn("mesh:/unsaved/open could not be saved", done.stderr)
+
+    @_slow
+    def test_mapped_file_that_exceeds_the_disk_limit(self) -> None:
+        mount = self.directory("overflow")
+        with (self.root / "laptop" / "large").open("wb") as file:
+            file.truncate(65 << 20)
+        self.must("fs", "put", "large", "/overflow/large")
+        task = 'import mmap; f = open("/out/large", "r+b"); m = mmap.mmap(f.fileno(), 1); m[0] = 1'
+        for done in (
+            self.ask("submit", "--wait", "--require=node=boxed", mount, "--", "python3", "-c", task),
+            self.resident(task, "mesh:/overflow:/out:rw", "boxed"),
+        ):
+            self.assertNotEqual(done.returncode, 0)
+            self.assertIn("the mapped file /overflow/large", done.stderr)
 
     @_slow
     def test_directory_is_moved_away(self) -> None:

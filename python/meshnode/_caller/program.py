@@ -9,6 +9,7 @@ import multiprocessing
 import multiprocessing.util
 import os
 import pickle
+import signal
 import sys
 import threading
 import time
@@ -116,8 +117,11 @@ class Program:
         self._relays: dict[Link, dict[int, Relay]] = {}
         self._changed = threading.Condition()
         self._initializing: set[Link] = set()
-        self._remote: set[Link] = set()  # the workers that do not write to this program's directory
+        self._remote: set[Link] = set()  # the workers that write to places other than this program's directory
         self._unfiltered: set[Link] = set()  # the workers that share this machine, and get its credentials too
+        self._exiting: set[Link] = set()  # the workers with writable mounts that have begun to exit
+        self._writable_mounts = [mount["target"] for mount in settings.reserve.get("mounts", ()) if mount["writable"]]
+        self.unsaved: MeshError | None = None  # the first failure of such an exit
         self._started = 0
         self._open_sessions = 0
         self.needs_here = self._initial.here
@@ -151,6 +155,7 @@ class Program:
         )
         requests: dict[str, Callable[..., Any]] = {
             "hello": self._hello,
+            "exiting": self._begin_exit,
             "locate": lambda link, name: modules.locate(name),
             "files": _files,
             "data": lambda link, path: modules.data(path),
@@ -260,7 +265,9 @@ class Program:
             with contextlib.suppress(OSError):  # the session has ended
                 link.post("retire")
         with self._changed:
-            if not self._changed.wait_for(lambda: links.isdisjoint(self._remote), _EXIT_SECONDS):
+            self._changed.wait_for(lambda: links.isdisjoint(self._remote), _EXIT_SECONDS)
+            self._changed.wait_for(lambda: self._exiting.isdisjoint(self._remote))  # a save may take any time
+            if not links.isdisjoint(self._remote):
                 report(
                     f"warning: workers have not exited after {_EXIT_SECONDS} s, so files that they write now are lost"
                 )
@@ -273,7 +280,7 @@ class Program:
         shares.add_child(name, link)
         with self._changed:
             self._started += 1
-            if where != machine() or self._files.in_tree:
+            if where != machine() or self._files.in_tree or self._writable_mounts:
                 self._remote.add(link)
             self._initializing.add(link)
         link.on_close(lambda: self._left(link))
@@ -308,6 +315,7 @@ class Program:
             packages=self._catalog(where, prefix),
             files=self._files.paths,
             files_identity=None if self._files.in_tree else identity(self._files.root),
+            writable_mounts=self._writable_mounts,
         )
 
     def _bundle(self, find: Callable[..., unpickling.Bundle], link: Link, *args: int) -> unpickling.Bundle:
@@ -343,7 +351,22 @@ class Program:
             self._initializing.discard(link)
             self._changed.notify_all()
 
+    def _begin_exit(self, link: Link) -> None:
+        with self._changed:
+            self._exiting.add(link)
+
+    def _end_exit(self, link: Link) -> None:
+        """Records whether a worker was cut off while it exited. A node kills a worker whose save has failed."""
+        self._exiting.discard(link)
+        was_cut_off = link.loss.get("status") in (None, -signal.SIGKILL)
+        if was_cut_off and self.unsaved is None:
+            reason = "{node}: {message}".format_map(link.loss) if link.loss else "the local node went away"
+            self.unsaved = MeshError(f"a worker's last writes to its mounts may be lost ({reason})")
+
     def _left(self, link: Link) -> None:
+        with self._changed:
+            if link in self._exiting:
+                self._end_exit(link)
         self._remote.discard(link)
         self._unfiltered.discard(link)
         self._initialized(link)

@@ -88,8 +88,11 @@ class WorkerGroup:
             session.close(ClosedError("the pool was terminated before this task was done"))
 
     def join(self) -> None:
+        """Waits for the workers. Unless they were terminated, it raises MeshError if their last saves have failed."""
         for session in self._sessions():
             session.ended.wait()
+        if self.program.unsaved is not None and not self._closed:
+            raise self.program.unsaved
 
     def _check_barriers(self, call: Packed, workers: int) -> None:
         """Warns if a barrier would fill up under multiprocessing, but may not with fewer workers."""

@@ -319,6 +319,7 @@ class Session:
     def _worker_gone(self, number: int, details: dict[str, Any]) -> None:
         link = self._links.pop(number, None)
         if link is not None:
+            link.loss = details
             link.close()
         if details.get("preempted"):
             self.preempted = details.get("node")

@@ -122,6 +122,7 @@ class Link:
         self._on_close: list[Callable[[], None]] = []
         self._closing = threading.Lock()
         self.closed = False
+        self.loss: dict[str, Any] = {}  # the node's report on how the worker ended, once the link is closed
 
     def handle(self, inline: dict[str, Callable[..., None]]) -> None:
         """Adds inline handlers."""

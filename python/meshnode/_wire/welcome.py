@@ -41,3 +41,4 @@ class Welcome(NamedTuple):
     packages: Catalog | None
     files: tuple[str, ...]  # see project_files
     files_identity: Any  # of the directory that they are relative to
+    writable_mounts: list[str]  # their targets

@@ -28,7 +28,7 @@ class _Run:
 
 
 class Runner:
-    """Runs groups. run_task returns a task's reply, and flush sends what tasks have printed."""
+    """Runs groups. run_task returns a task's reply, and flush precedes replies that are sent early."""
 
     def __init__(self, link: Link, run_task: Callable[[bytes], bytes], flush: Callable[[], None]) -> None:
         self._link = link

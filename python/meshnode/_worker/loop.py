@@ -110,6 +110,11 @@ class Worker:
         self._local = self._welcome.local is not None
         self._failure: bytes | None = None  # the reply for every task, if this worker could not be prepared
         self._groups: group_runner.Runner | None = None
+        self._save_mounts: Callable[[], None] = lambda: None
+        if self._welcome.writable_mounts:
+            from .mount_files import MountFiles
+
+            self._save_mounts = MountFiles(self._welcome.writable_mounts).save
         self._work: Callable[[], None] | None = None  # see move_calls
         self._sending = threading.RLock()  # for files, since tasks may then run in several threads
         if self._welcome.files:
@@ -136,6 +141,8 @@ class Worker:
         self._link.post("initialized")
         self._failure = failure
         self._serve()
+        if self._welcome.writable_mounts:
+            self._link.ask("exiting")  # no call could report that a later save has failed
 
     def move_calls(self, work: Callable[[], None]) -> None:
         """Makes another thread answer all calls after the current one. The main thread then runs work, and exits."""
@@ -171,8 +178,13 @@ class Worker:
                 self._parent.calls.put(b"")
 
     def _group(self, number: int) -> bytes:
-        self._groups = self._groups or group_runner.Runner(self._link, self._task, self._output.flush)
+        self._groups = self._groups or group_runner.Runner(self._link, self._task, self._flush_group)
         return self._groups.run(number)
+
+    def _flush_group(self) -> None:
+        """Precedes the results of a group's first tasks, while a later one still runs."""
+        self._save_mounts()
+        self._output.flush()
 
     def _task(self, body: bytes) -> bytes:
         began = perf_counter()
@@ -243,8 +255,9 @@ class Worker:
         return _failed(MeshError(f"{text}: correct that, or let the task return the data"))
 
     def _flush(self) -> None:
-        """Sends what a call printed, and the names of the files it left, ahead of its reply."""
+        """Sends what a call printed and the names of the files it left, and saves its mounts, ahead of its reply."""
         self._output.flush()
+        self._save_mounts()
         with self._sending:
             strays = self._watcher.changes()
         if strays is not None:
