@@ -76,7 +76,7 @@ def attach(name_or_id: str) -> Job:
         print(job.status())
 
     A name selects this node's newest job with that name, or else that of the only other member
-    who has one. MEMBER/NAME and a prefix of an ID work too. Canceling another member's job needs one
+    with one. MEMBER/NAME and a prefix of an ID work too. Canceling another member's job needs one
     of these two, and so does a member that has only the role submit, since results are unpickled.
     It raises UnknownJobError if no job matches.
     """

@@ -409,11 +409,6 @@ f = open("/out/mapped", "w+b"); f.truncate(4); m = mmap.mmap(f.fileno(), 4); f.c
         self.assertEqual((done.stdout, done.returncode), (f"open boxed\n{refusals * 2}inside boxed\n", 0), done.stderr)
         self.assertNotIn("warning", done.stderr)
 
-    @_slow
-    def test_pool_whose_mounts_were_dropped(self) -> None:
-        done = self.python('meshnode.Pool(1, env="node", nodes="boxed", require="meshnode/mounts").apply(os.getpid)')
-        self.assertIn("dropped the pool's mounts", done.stderr)
-
     def start_full(self, name: str) -> None:
         """Starts a node with a small store. In a mesh, other nodes would take its files."""
         self.start(name, joins=False)

@@ -76,6 +76,6 @@ func (d *deps) describeHold(st *protocol.JobState) {
 	st.Cause = protocol.CauseAway
 	st.Waiting = fmt.Sprintf("node %s left the job to other nodes when it stopped (%s), and they may have finished it; "+
 		"it continues when the last of them to stop is back; to run it here, use meshnode job takeover %s, "+
-		"or remove nodes that are gone for good with meshnode member remove",
+		"or remove nodes that will never return with meshnode member remove",
 		d.id, quantity.JoinUpTo(names, ", ", maxHeirsNamed), st.Job)
 }

@@ -437,7 +437,8 @@ func (l *loop) evictOldest(now time.Time, idle time.Duration, limit int) (evicte
 	l.writer.archiveEnded(l.jobs)
 	var unused []*job
 	for _, j := range l.jobs {
-		if j.ended && j.archived && j.unflushedFinals == 0 && now.Sub(j.used) >= idle {
+		isOnDisk := j.archived && j.unflushedFinals == 0
+		if j.ended && isOnDisk && now.Sub(j.used) >= idle {
 			unused = append(unused, j)
 		}
 	}

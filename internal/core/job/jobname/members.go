@@ -54,7 +54,7 @@ func (s search) trusts(id peer.ID) bool {
 	return slices.ContainsFunc(s.Roles(id), runsCode)
 }
 
-// preferTrusted returns the jobs of trusted members, or all jobs if there is none of those.
+// preferTrusted returns the jobs of trusted members, or all jobs if no trusted member has one.
 func (s search) preferTrusted(jobs []api.JobStatus) []api.JobStatus {
 	isTrusted := map[peer.ID]bool{}
 	for _, st := range jobs {

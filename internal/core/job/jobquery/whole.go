@@ -9,7 +9,7 @@ import (
 	"github.com/meshnode/meshnode/internal/base/quantity"
 )
 
-const gapHint = "try again when they are back, or remove the nodes that are gone for good; see: meshnode peer ls"
+const gapHint = "try again when they are back, or remove the nodes that will never return; see: meshnode peer ls"
 
 // CheckWhole fails if a list may lack a job that its query selects. The error is api.ErrInput if the list was cut,
 // and api.ErrUnreachable if nodes are missing.
