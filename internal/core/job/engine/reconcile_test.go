@@ -71,7 +71,6 @@ func TestEndedJobsConverge(t *testing.T) {
 		}
 		tm.nodes[1].restart(t) // all jobs are now archived on both nodes
 		tm.nodes[0].restart(t)
-		delete(want, canceled)
 
 		converged := func() bool {
 			return !slices.ContainsFunc(tm.nodes, func(n *testNode) bool {
@@ -82,7 +81,7 @@ func TestEndedJobsConverge(t *testing.T) {
 						return true
 					}
 				}
-				return n.Summary(t.Context(), canceled).End != protocol.Cancelled
+				return n.Summary(t.Context(), canceled).End != protocol.Final // a late cancellation changes nothing
 			})
 		}
 		await(t, "both nodes to have the same results", converged)
