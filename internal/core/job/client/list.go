@@ -10,6 +10,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/base/lifetime"
 	"github.com/meshnode/meshnode/internal/core/job/jobquery"
 	"github.com/meshnode/meshnode/internal/core/net/cluster"
 	"github.com/meshnode/meshnode/internal/core/net/rpc"
@@ -86,6 +87,7 @@ type lister struct {
 	changes changeLog
 	cluster *cluster.Cluster
 	local   Local
+	group   *lifetime.Group
 	started time.Time // a member that this node has never seen went offline before then
 }
 

@@ -47,7 +47,8 @@ func (l *lister) askMember(ctx context.Context, id peer.ID, q *protocol.JobList)
 		if err == nil {
 			return a
 		}
-		if id == l.cluster.ID() || !slices.Contains(l.cluster.Alive(), id) || !lifetime.Sleep(ctx, askAgainAfter) {
+		mayAnswer := id != l.cluster.ID() && l.group.Err() == nil && slices.Contains(l.cluster.Alive(), id)
+		if !mayAnswer || !lifetime.Sleep(ctx, askAgainAfter) {
 			return nil
 		}
 	}
