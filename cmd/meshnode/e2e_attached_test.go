@@ -166,7 +166,7 @@ func TestFailedCommandsCanBeRetriedOnceTheirFilesAreCopied(t *testing.T) {
 	})
 	a.kill()
 	write(t, gate, "")
-	b.must("job", "retry", "--wait", "gated")
+	b.must("job", "retry", "--wait", "a/gated")
 	if got, want := b.must("job", "result", "gated-retry1"), fmt.Sprintln(len(text)); got != want {
 		t.Errorf("the retry gave %q, want %q", got, want)
 	}
