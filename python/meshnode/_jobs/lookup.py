@@ -52,7 +52,7 @@ def later(known: list[Attempt]) -> list[Attempt]:
 
 
 def _jobs_after(attempt: Attempt, name: str) -> list[str]:
-    """Returns the jobs of a name, newest first. It raises MeshError if one that is newer than an attempt may be missing."""
+    """Returns the jobs of a name, newest first. It raises MeshError if a retry of the attempt may be missing."""
     found = api.call("/v1/regions/jobs?" + urllib.parse.urlencode({"name": name}))
     gap = found.get("missing_before")
     if gap and timestamp(attempt.status()["started"] or "") <= timestamp(gap):

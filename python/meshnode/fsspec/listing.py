@@ -6,6 +6,7 @@ glob without notice. These pass on all other errors. Nothing is cached.
 
 from __future__ import annotations
 
+import datetime
 import errno
 import glob
 import os
