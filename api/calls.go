@@ -2,6 +2,7 @@ package api
 
 import (
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
@@ -54,6 +55,20 @@ type MapOptions struct {
 	// item, along with ItemErrors.
 	Partial bool
 }
+
+// ConflictError reports that nodes which were out of contact have finished a job with different results. All results
+// are kept, and none counts until one is chosen. It wraps ErrJobFailed.
+type ConflictError struct {
+	Job   protocol.CID
+	Nodes []string // the name of a node for each result
+}
+
+func (e *ConflictError) Error() string {
+	return fmt.Sprintf("job %s has different results on the nodes %s, and none counts until one is chosen", e.Job, strings.Join(e.Nodes, " and "))
+}
+
+// Unwrap returns ErrJobFailed.
+func (e *ConflictError) Unwrap() error { return ErrJobFailed }
 
 // ItemError is the failure of one item of a map. It wraps ErrJobFailed.
 type ItemError struct {

@@ -41,8 +41,7 @@ type JobRun struct {
 }
 
 // ChangedOutcome links a retry or a dependent to an earlier job whose failure let it start. That failure has since
-// been voided by a success or a running task on the other side of a partition. With Files, it was a success that
-// another one has outranked.
+// been voided by a success or a running task on the other side of a partition.
 type ChangedOutcome struct {
 	Job         protocol.CID `json:"job"`
 	Name        string       `json:"name"`
@@ -52,7 +51,4 @@ type ChangedOutcome struct {
 	Retry bool `json:"retry"`
 	// Uncertain means that Job accepts any outcome, and so may have started only after the change.
 	Uncertain bool `json:"uncertain"`
-	// Files means that a task of Earlier has succeeded twice, and that Job may have got the files of the run that
-	// does not count.
-	Files bool `json:"files"`
 }

@@ -121,6 +121,8 @@ type JobStatus struct {
 	PreemptedBy protocol.CID `json:"preempted_by,omitempty"`
 	// Rivals counts the ended runs that do not count, because another run of their task was preferred.
 	Rivals int `json:"rivals,omitempty"`
+	// Conflict lists the job's different successes, for as long as none is chosen. Cause is then protocol.CauseConflict.
+	Conflict []protocol.Success `json:"conflict,omitempty"`
 	// Reopened says why a failure in the job was voided, if one was.
 	Reopened string `json:"reopened,omitempty"`
 	// ChangedOutcomes takes further queries, so a node leaves it empty and "meshnode job status" adds it; see
@@ -129,6 +131,12 @@ type JobStatus struct {
 	// Candidates says why each member does not run a job that waits for a node. It is added like ChangedOutcomes;
 	// see node.Node.JobCandidates.
 	Candidates []protocol.Candidate `json:"candidates,omitempty"`
+}
+
+// IsWithheld reports whether a job counts as failed only because of a conflict, or because a dependency's outcome has
+// changed.
+func (s *JobStatus) IsWithheld() bool {
+	return s.Cause == protocol.CauseConflict || s.Cause == protocol.CauseStale
 }
 
 // Peer IDs need custom JSON encoding for two reasons. An empty ID can be encoded but not decoded.

@@ -225,6 +225,12 @@ func (n *Node) TakeOver(ctx context.Context, job protocol.CID) error {
 	return n.core.Engine.TakeOver(ctx, job)
 }
 
+// Choose settles a job's conflict in favor of the success with the given root; see JobStatus.Conflict. It fails with
+// ErrUnknownJob and ErrNotSubmitter, and with ErrInput if the job has no conflict or no such success.
+func (n *Node) Choose(ctx context.Context, job, root protocol.CID) error {
+	return n.core.Jobs.Choose(ctx, job, root)
+}
+
 // RemoveJob deletes an ended job, after which it is unknown. Its result, logs and inputs become
 // garbage on every node, unless a path, a pin or another job needs them. Jobs that already wait for it
 // still learn how it ended. RemoveJob fails with ErrUnknownJob, ErrNotSubmitter and ErrNotFinished.

@@ -22,6 +22,8 @@ const (
 	CauseAway       Cause = "away"       // the job waits, because nodes that are out of reach may be running it
 	CauseCutOff     Cause = "cut_off"    // the node that reports the job reaches none of the nodes that know it
 	CauseParent     Cause = "parent"     // the job was canceled together with the job that had submitted it
+	CauseConflict   Cause = "conflict"   // the job, or one that it depends on, has different results until one is chosen
+	CauseStale      Cause = "stale"      // the job has started after an outcome of a dependency that no longer counts
 )
 
 // Lack names what keeps a node from running a task. A reader ignores a value that it does not know.

@@ -46,11 +46,15 @@ const (
 	Reopened FactKind = "reopened"
 	// Assigned means that the job was taken over by portable nodes, or handed back; see Custody.
 	Assigned FactKind = "assigned"
+	// Resolved means that the job's owner or an admin chose one of its different successes; see Choice.
+	Resolved FactKind = "resolved"
 )
 
 // JobFacts returns the kinds of facts that concern a whole job.
 func JobFacts() []FactKind {
-	return []FactKind{Started, Committed, Cleared, Stopped, Sampled, Final, Failed, Cancelled, Removed, Interrupted, Pruned, Reopened, Assigned}
+	return []FactKind{
+		Started, Committed, Cleared, Stopped, Sampled, Final, Failed, Cancelled, Removed, Interrupted, Pruned, Reopened, Assigned, Resolved,
+	}
 }
 
 // FailKind is the reason that a run of a task failed.
@@ -163,6 +167,8 @@ type Met struct {
 	Jobs []int `cbor:"1,keyasint"` // indexes into the manifest's After
 	// Updated lists the services among the other dependencies that have been replaced.
 	Updated []UpdatedDependency `cbor:"2,keyasint,omitempty"`
+	// Outputs has the outcome of each of Jobs, or zero where the author did not know it. Only scripts have them; see Basis.
+	Outputs []Fingerprint `cbor:"3,keyasint,omitempty"`
 }
 
 // UpdatedDependency names the version of a service that a job now waits for.
@@ -213,6 +219,10 @@ type Fact struct {
 	// CutOff, in a Cancelled fact, means that its author was a portable node that reached no stationary one. A node
 	// of 0.6.0 lets a success take precedence only over such a cancellation.
 	CutOff bool `cbor:"94,keyasint,omitempty"`
+
+	// Output is set in the Final fact of a success, unless the job is a schedule or its author runs 0.6.0.
+	Output Fingerprint `cbor:"180,keyasint,omitempty"`
+	Choice *Choice     `cbor:"181,keyasint,omitempty"` // Resolved
 }
 
 // Interruption describes a run that ended before its program did.
@@ -307,6 +317,9 @@ func (f *Fact) check() error {
 	}
 	if (f.Kind == Cleared) != (f.Met != nil) || f.Met != nil && len(f.Met.Jobs)+len(f.Met.Updated) > MaxAfter {
 		return fmt.Errorf("%w: a malformed list of dependencies", ErrReceipt)
+	}
+	if (f.Kind == Resolved) != (f.Choice != nil) || f.Choice != nil && !f.Choice.bounded() {
+		return fmt.Errorf("%w: a malformed choice", ErrReceipt)
 	}
 	if !f.epochsBounded() {
 		return fmt.Errorf("%w: a malformed epoch or custody", ErrReceipt)

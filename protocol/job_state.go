@@ -114,6 +114,12 @@ type JobState struct {
 	PreemptedBy CID `cbor:"160,keyasint,omitzero"`
 	// Progress is the sum of what the running tasks have reported.
 	Progress Progress `cbor:"170,keyasint,omitzero"`
+
+	// Output is that of the success that counts, if its Final fact has one.
+	Output  Fingerprint `cbor:"180,keyasint,omitempty"`
+	Contest Contest     `cbor:"181,keyasint,omitzero"`
+	// Basis lists what the coordinators of a script knew of its dependencies. A job appears twice if they differed.
+	Basis []Basis `cbor:"182,keyasint,omitempty"`
 }
 
 // LiveRun is a run that has not ended, as far as a coordinator knows.

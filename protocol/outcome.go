@@ -24,17 +24,20 @@ type Outcome struct {
 	Portable bool
 	// Fetching is how long the run waited for its input. Short waits are not reported.
 	Fetching time.Duration
+	// Output is reported only for a command or a script, whose result is a report with timings.
+	Output Fingerprint
 }
 
 func peakMemory(n int64) Counter { return Counter{Group: controlGroup, Name: "peak memory", N: n} }
 func cpuTime(n int64) Counter    { return Counter{Group: controlGroup, Name: "CPU nanoseconds", N: n} }
 func fetchTime(n int64) Counter  { return Counter{Group: controlGroup, Name: "fetch nanoseconds", N: n} }
+func outputHash(n int64) Counter { return Counter{Group: controlGroup, Name: "output", N: n} }
 func portableRuns() Counter      { return Counter{Group: controlGroup, Name: "portable", N: 1} }
 
 // IsMeasure reports whether c is a worker's measurement of a run, rather than a count of events.
 func (c Counter) IsMeasure() bool {
 	switch c {
-	case BytesRead(c.N), peakMemory(c.N), cpuTime(c.N), fetchTime(c.N), portableRuns():
+	case BytesRead(c.N), peakMemory(c.N), cpuTime(c.N), fetchTime(c.N), outputHash(c.N), portableRuns():
 		return true
 	}
 	return false
@@ -60,6 +63,7 @@ func (r *Receipt) AddOutcome(o Outcome) {
 	add(peakMemory(o.PeakMemory), o.PeakMemory > 0)
 	add(cpuTime(int64(o.CPUTime)), o.CPUTime > 0)
 	add(portableRuns(), o.Portable)
+	add(outputHash(int64(o.Output)), o.Output != 0)
 
 	// Timing must not decide which of a program's counters are kept. Reused and Portable may be added later.
 	const addedLater = 2
@@ -72,6 +76,7 @@ func outcomeIn(counters []Counter) Outcome {
 		Reused: IsReused(counters), Read: CountedRead(counters),
 		PeakMemory: counted(counters, peakMemory(0)), CPUTime: time.Duration(counted(counters, cpuTime(0))),
 		Portable: slices.Contains(counters, portableRuns()), Fetching: time.Duration(counted(counters, fetchTime(0))),
+		Output: Fingerprint(counted(counters, outputHash(0))),
 	}
 }
 

@@ -19,6 +19,9 @@ func (s *JobState) bounded() bool {
 	if !noneNegative(s.Epoch, s.Rivals, s.Preempted) || len(s.Reopened) > MaxText || !liveRunsBounded(s.Silent) {
 		return false
 	}
+	if !s.Contest.bounded() || len(s.Basis) > MaxBasis {
+		return false
+	}
 	if !s.stringsBounded() || !s.countsBounded() || !preparationsBounded(s.Preparing) {
 		return false
 	}

@@ -24,6 +24,7 @@ var (
 	CommitSmallCall = Call[CommitSmall, PlainAnswer]{115, "commit small"}
 	CompareJobsCall = Call[JobBuckets, JobBucketsAnswer]{116, "compare jobs"}
 	HandJobsCall    = Call[HandJobs, PlainAnswer]{117, "hand jobs"}
+	ProposeCall     = Call[Proposal, ProposalAnswer]{180, "propose"}
 )
 
 // Short summarizes the under-replicated content.
@@ -400,7 +401,7 @@ func (a JobsAnswer) Bounded() bool {
 	return a.More >= 0 && len(a.Jobs) <= MaxJobsListed && all(a.Jobs, (*JobState).bounded)
 }
 
-// Cancel asks the receiver to keep and spread a signed fact that cancels, stops or removes a job.
+// Cancel asks the receiver to keep and spread a signed fact that cancels, stops or removes a job, or chooses its result.
 type Cancel struct {
 	Job  CID    `cbor:"1,keyasint"`
 	Fact Signed `cbor:"2,keyasint"`

@@ -26,10 +26,10 @@ const (
 
 // absence decides whether this node may speak for the mesh while other members are out of reach (rule R27).
 // Those may be running the job, or may have finished it long ago. While a job is held, its runs go on, but no
-// script or command starts, and no failure or loss is recorded.
+// script or command starts, and no failure or loss is recorded. An outnumbered node states no success either (rule R33).
 //
 // Invariants:
-//   - A stationary node is held for protocol.Grace at most, and never for a portable one.
+//   - A stationary node is held for protocol.Grace after a start or a loss at most, and never for a portable one.
 //   - A job is held only if some member that is out of reach could run it.
 //   - Neither applies to a node that lacks the majority which it requires.
 type absence struct {
@@ -41,6 +41,9 @@ type absence struct {
 	awake   time.Time // when this node started or last woke
 	begun   time.Time // when the job began on this node, if it did
 	isNew   bool      // it has begun since the last tick
+
+	reach  *Reach    // may be nil
+	wanted time.Time // when the job was committed on this node, or a user asked for it to run here
 
 	needsMajority bool      // see RequireMajority
 	majoritySince time.Time // since when portable nodes alone have been a majority
@@ -68,7 +71,13 @@ func (s *Steward) SetAwake(at time.Time) {
 }
 
 // SkipNews ends the wait that follows this node's start, because the user wants the job to run now.
-func (s *Steward) SkipNews(now time.Time) { s.absence.begun = now }
+func (s *Steward) SkipNews(now time.Time) {
+	s.absence.begun = now
+	s.absence.wanted = now
+}
+
+// SetReach shares the node's Reach with the coordinator.
+func (s *Steward) SetReach(r *Reach) { s.absence.reach = r }
 
 // TakeOver returns the effect that lets portable nodes run the job until they next meet a stationary one. It
 // returns none unless this node is portable, and reaches no stationary one. It stops waiting for the silent runs
@@ -163,6 +172,7 @@ func (a *absence) unreached(now time.Time) (out []peer.ID) {
 // begin records that the job has just been committed or started on this node.
 func (a *absence) begin(now time.Time) {
 	a.begun = now
+	a.wanted = now
 	a.isNew = true
 }
 
@@ -206,8 +216,7 @@ func (a *absence) hold(now time.Time) wait {
 		return wait{fmt.Sprintf(format, a.role.node), protocol.CauseAway}
 	}
 
-	onlyHere := a.needsOnlySubmitter() || a.plan.takenOver() && a.cluster.portables[a.role.node]
-	if onlyHere || !a.role.acting {
+	if a.runsOnlyHere() || !a.role.acting {
 		return wait{}
 	}
 	if len(unreached) > 0 && a.mayRunElsewhere(unreached) {
@@ -220,7 +229,27 @@ func (a *absence) hold(now time.Time) wait {
 			"which may have run the job meanwhile; it waits for them until %s", a.role.node, until.UTC().Format(time.RFC3339))
 		return wait{text, protocol.CauseAway}
 	}
+	if a.isOutnumbered(now) {
+		text := fmt.Sprintf("node %s reaches no majority of the storing nodes, and the others may be running the job; "+
+			"it waits for them until %s", a.role.node, a.reach.until.UTC().Format(time.RFC3339))
+		return wait{text, protocol.CauseAway}
+	}
 	return wait{}
+}
+
+// isOutnumbered reports whether a larger side may be running the job, and may get another result.
+func (a *absence) isOutnumbered(now time.Time) bool {
+	m := a.plan.Manifest
+	if !a.reach.holds(now, m.Created) || !a.reach.holds(now, a.wanted) {
+		return false
+	}
+	hasOneResult := m.Mode == protocol.Strict || m.Policy.Once || a.plan.traits.Replicas
+	return !hasOneResult && !a.runsOnlyHere() && a.mayRunElsewhere(nil)
+}
+
+// runsOnlyHere reports whether this side goes on with the job, whoever is absent.
+func (a *absence) runsOnlyHere() bool {
+	return a.needsOnlySubmitter() || a.plan.takenOver() && a.cluster.portables[a.role.node]
 }
 
 // silentAfterTakeover returns the silent coordinators, unless this node is the first. It may be the one that is cut off,

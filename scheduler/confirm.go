@@ -108,7 +108,7 @@ func (c *confirmations) add(now time.Time, by peer.ID, root protocol.CID) []Effe
 // Confirm returns the root that this node may confirm in an Ack, or the zero CID. The caller must have written
 // the whole ledger to its store, and must not be draining.
 func (s *Steward) Confirm(now time.Time) protocol.CID {
-	if _, ok := s.confirmations.confirmable(now); !ok || s.controller.outcome(now) != nil {
+	if _, ok := s.confirmations.confirmable(now); !ok || s.controller.outcome(now) != nil || s.absence.isOutnumbered(now) {
 		return ""
 	}
 	return s.plan.Root()
@@ -117,5 +117,8 @@ func (s *Steward) Confirm(now time.Time) protocol.CID {
 // Confirmed handles the root in an Ack, which may be zero. A worker also calls it with the result of its own Confirm,
 // as soon as it has added its receipts.
 func (s *Steward) Confirmed(now time.Time, by peer.ID, root protocol.CID) []Effect {
+	if s.absence.isOutnumbered(now) {
+		return nil
+	}
 	return s.confirmations.add(now, by, root)
 }

@@ -55,6 +55,7 @@ type Steward struct {
 	absence  *absence
 
 	confirmations *confirmations
+	proposal      proposal
 
 	// These parts decide. Each uses only parts that are listed before it.
 	router     *router

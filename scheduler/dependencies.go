@@ -28,10 +28,16 @@ type Dependencies struct {
 
 	updated   map[protocol.CID]protocol.UpdatedDependency // the latest known version of each replaced service
 	newUpdate bool                                        // no Cleared fact lists one of those
+
+	outputs map[protocol.CID]protocol.Fingerprint // of the met ones; nil unless the job is one of scripts
 }
 
 func newDependencies(m *protocol.Manifest) Dependencies {
-	return Dependencies{all: m.After, condition: m.ConditionOf, pending: slices.Clone(m.After), unrecorded: slices.Clone(m.After)}
+	d := Dependencies{all: m.After, condition: m.ConditionOf, pending: slices.Clone(m.After), unrecorded: slices.Clone(m.After)}
+	if len(m.After) > 0 && m.Traits().Scripts {
+		d.outputs = map[protocol.CID]protocol.Fingerprint{}
+	}
+	return d
 }
 
 // Pending returns the jobs whose state the caller must pass to Observe from time to time.
@@ -101,6 +107,8 @@ func (d *Dependencies) observe(at int, st *protocol.JobState) {
 	failure := failureOf(st)
 	succeeded := failure == "" && st.State == protocol.StateFinal && countsAllCommands(st)
 	switch condition := d.condition(job); {
+	case st.Cause == protocol.CauseConflict && st.Removal == nil:
+		d.waiting[job] = "a choice between the different results of " + name + ", or of a job before that"
 	case failure == "" && !succeeded:
 		d.waiting[job] = name + " to finish"
 	case condition == protocol.AfterSuccess && !succeeded:
@@ -113,7 +121,37 @@ func (d *Dependencies) observe(at int, st *protocol.JobState) {
 		d.waiting[job] = "the tasks of " + name + " to exit"
 	default:
 		d.pending = slices.Delete(d.pending, at, at+1)
+		d.noteOutput(job, st.Outcome())
 	}
+}
+
+func (d *Dependencies) noteOutput(job protocol.CID, output protocol.Fingerprint) {
+	if d.outputs != nil && output != 0 {
+		d.outputs[job] = output
+	}
+}
+
+// basis returns the outcomes of dependencies that any Cleared fact records.
+func (p *Plan) basis() (all []protocol.Basis) {
+	seen := map[protocol.Basis]bool{}
+	for _, s := range p.Ledger.facts.job[protocol.Cleared] {
+		for _, b := range p.After.basisIn(s.open.Met) {
+			if !seen[b] && len(all) < protocol.MaxBasis {
+				seen[b] = true
+				all = append(all, b)
+			}
+		}
+	}
+	return all
+}
+
+func (d *Dependencies) basisIn(met *protocol.Met) (all []protocol.Basis) {
+	for at, output := range lists.First(len(met.Jobs), met.Outputs) {
+		if i := met.Jobs[at]; i >= 0 && i < len(d.all) && output != 0 {
+			all = append(all, protocol.Basis{Job: d.all[i], Output: output})
+		}
+	}
+	return all
 }
 
 // mayStillHold reports whether this node has seen every dependency succeed, or has watched them and seen none
@@ -184,6 +222,9 @@ func (d *Dependencies) apply(f *protocol.Fact) {
 	for _, u := range f.Met.Updated {
 		d.follow(u)
 	}
+	for _, b := range d.basisIn(f.Met) {
+		d.noteOutput(b.Job, b.Output)
+	}
 	for _, i := range metBy(f) {
 		if i >= 0 && i < len(d.all) {
 			d.pending = lists.Without(d.pending, d.all[i])
@@ -210,6 +251,11 @@ func (d *Dependencies) record(job protocol.CID, started bool) []Effect {
 			met.Jobs = append(met.Jobs, i)
 		} else if u, replaced := d.updated[dependency]; replaced {
 			met.Updated = append(met.Updated, u)
+		}
+	}
+	if len(d.outputs) > 0 {
+		for _, i := range met.Jobs {
+			met.Outputs = append(met.Outputs, d.outputs[d.all[i]])
 		}
 	}
 	return []Effect{Record{Fact: protocol.Fact{Job: job, Kind: protocol.Cleared, Met: met}}}

@@ -53,7 +53,7 @@
 // [Steward] is a job's coordinator on one node. coordinator.go creates its parts and passes events to them, and
 // tick.go asks them in order:
 //
-//  1. The role: is this node in charge, and may it speak for absent ones? (role.go, absence.go)
+//  1. The role: is this node in charge, and may it speak for absent ones? (role.go, absence.go, reach.go)
 //  2. The controller: has the job failed? (controller.go)
 //  3. The dependencies: may the job start? (dependencies.go)
 //  4. The controller again: what should run? It has its placer choose where. (placer.go)
@@ -78,6 +78,7 @@
 //   - Backup runs of slow tasks, which a service does without: speculate.go and take_back.go.
 //   - The runs of two sides of a partition: rivals.go stops one, reopen.go objects to a failure, and
 //     premature.go waits for the result of a success.
+//   - A job's one success: confirm.go and proposal.go agree on it, and conflict.go handles the sides that could not.
 //   - Explanations: waiting.go and history.go.
 //   - What a node asks in order to keep a long queue on its disk: postpone.go.
 //

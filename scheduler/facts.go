@@ -91,6 +91,8 @@ func orderOf(kind protocol.FactKind) (limit int, order func(a, b statement) int)
 		return maxInterruptions, func(a, b statement) int { return byRootAndTime(b, a) }
 	case protocol.Pruned:
 		return 1, byProgress
+	case protocol.Resolved:
+		return maxFactsOfKind, byChoiceRound
 	case protocol.Assigned:
 		return 1, byRound
 	}

@@ -10,7 +10,7 @@ import (
 	"github.com/meshnode/meshnode/protocol"
 )
 
-// Of several Final facts, the first in the order byMerit counts. In a provenance job, the results of the
+// Of several Final facts, the chosen one counts, or else the first in the order byMerit. In a provenance job, the results of the
 // tasks must then lead to its root too, because repair and the users of single tasks rely on them.
 // The lowest CIDs do not: after a partition they are a mixture of both sides.
 //

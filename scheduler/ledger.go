@@ -170,8 +170,13 @@ func (l *Ledger) AddFact(signed protocol.Signed, open *protocol.Fact) bool {
 }
 
 // Fact returns the fact of the given kind that is in effect, or nil. Among equals it prefers the lowest root,
-// then the earliest time.
+// then the earliest time. During a conflict, the Final fact that it returns only ends the job; see Plan.State.
 func (l *Ledger) Fact(kind protocol.FactKind) *protocol.Fact {
+	if kind == protocol.Final {
+		if chosen := l.chosenFinal(); chosen != nil {
+			return chosen
+		}
+	}
 	if list := l.facts.job[kind]; len(list) > 0 && !l.IsVoid(list[0].open) {
 		return list[0].open
 	}

@@ -12,8 +12,8 @@ import (
 // from the ledger alone, whatever the order in which the records arrived:
 //
 //   - Of a task's results, a success counts before a failure, and a stationary worker's before a portable one's.
-//   - A Final fact without a failed task is never void. Of several, the one with the fewest results of portable
-//     workers counts, then the one that states more copies, then the lowest root.
+//   - A Final fact without a failed task is never void. Of several with the same output, the one with the fewest results
+//     of portable workers counts, then the one that states more copies, then the lowest root. conflict.go has the others.
 //   - Any other end that has a verdict is void once a later epoch has begun. reopen.go decides when one does.
 //   - A failure that a Reopened fact names does not count, so its task is open again.
 
@@ -55,8 +55,8 @@ func (e entry) voided() protocol.Voided { return protocol.Voided{Task: e.open.Ta
 
 // followEnd updates the merger and the results after a fact of the given kind was added.
 func (p *Plan) followEnd(kind protocol.FactKind) {
-	mayChangeEnd := kind == protocol.Final || kind == protocol.Failed || kind == protocol.Reopened || kind == protocol.Removed
-	if !p.Ledger.merges || !mayChangeEnd {
+	mayChangeEnd := []protocol.FactKind{protocol.Final, protocol.Failed, protocol.Reopened, protocol.Removed, protocol.Resolved}
+	if !p.Ledger.merges || !slices.Contains(mayChangeEnd, kind) {
 		return
 	}
 
@@ -116,6 +116,9 @@ func (p *Plan) FinalFact(copies int) protocol.Fact {
 	if p.Ledger.merges {
 		f.Epoch = p.Ledger.facts.epoch
 		f.Verdict = p.verdict()
+	}
+	if !f.Voidable() && !p.traits.Standing {
+		f.Output = p.output()
 	}
 	return f
 }

@@ -70,6 +70,7 @@ func (p *Plan) State() protocol.JobState {
 	if st.Root.Defined() {
 		st.State = protocol.StateProvisional
 	}
+	st.Basis = p.basis()
 	p.describeMerge(&st)
 	p.describePreemption(&st)
 	end := p.Ended()
@@ -84,6 +85,8 @@ func (p *Plan) State() protocol.JobState {
 	switch end.Kind {
 	case protocol.Final:
 		st.State, st.Root, st.Copies = protocol.StateFinal, end.Root, end.Copies
+		st.Output = end.Output
+		st.SetContest(p.contest())
 	case protocol.Failed:
 		st.State, st.Freed = protocol.StateFailed, end.Freed
 		st.Cause, st.ExitStatus = end.Cause, end.ExitStatus
@@ -183,6 +186,7 @@ func (s *Steward) describeOpen(now time.Time, st *protocol.JobState) {
 // counts, the first has Counts set.
 func (p *Plan) Runs() []protocol.TaskRun {
 	var out []protocol.TaskRun
+	isUndecided := p.isUndecided()
 	for _, s := range slices.Backward(p.Ledger.facts.job[protocol.Interrupted]) {
 		if f := s.open; f.Cut.Task.Stage < len(p.Manifest.Stages) {
 			out = append(out, p.interruptedRun(f))
@@ -190,6 +194,9 @@ func (p *Plan) Runs() []protocol.TaskRun {
 	}
 	p.Ledger.tasks.each(func(k protocol.Key, t *record) {
 		result, counted := p.tasks.get(k).result, false
+		if isUndecided && t.disputed() {
+			result = ""
+		}
 		for _, e := range t.receipts {
 			r := e.open
 			counts := !counted && result != "" && p.votes.vouchesFor(r, result)
@@ -236,12 +243,12 @@ func (p *Plan) runOf(r *protocol.Receipt, counts bool) protocol.TaskRun {
 
 // NewRuns lists the run that counts for each finished task of a stage that is not in the bitmap
 // have. For at-most-once tasks without a result, it lists the failure. With a spot check it
-// lists nothing until the check has passed, because any result may still be replaced.
+// lists nothing until the check has passed, because any result may still be replaced. It lists nothing during a conflict either.
 func (p *Plan) NewRuns(stage int, have []byte) []protocol.TaskRun {
 	if stage < 0 || stage >= len(p.Manifest.Stages) {
 		return nil
 	}
-	if p.Manifest.Policy.SpotCheck > 0 && !p.Root().Defined() {
+	if p.Manifest.Policy.SpotCheck > 0 && !p.Root().Defined() || p.isUndecided() {
 		return nil
 	}
 	name := p.Manifest.Stages[stage].Name

@@ -106,7 +106,10 @@ func (s *Steward) proceed(now time.Time) (out []Effect) {
 	switch {
 	case s.plan.complete() && s.rivals.outlastJob():
 		out = s.claims.expire(now)
+	case s.plan.complete() && s.absence.isOutnumbered(now):
+		s.waiting = s.cluster.hold
 	case s.plan.complete():
+		s.waiting = wait{}
 		out = s.settle(now)
 	case s.plan.Ledger.Fact(protocol.Stopped) != nil:
 		out, s.waiting = s.windDown(now)

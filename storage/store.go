@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -91,6 +92,8 @@ type Config struct {
 	Volatile bool
 	// Quota limits the total size of blocks in bytes. Zero means no limit.
 	Quota int64
+	// MetaFS replaces the file system under the metadata and the small blocks. It lets a test drop unflushed writes.
+	MetaFS vfs.FS
 }
 
 // Open opens the store in dir, creating it if necessary. It returns ErrInUse while another process
@@ -99,7 +102,7 @@ func Open(dir string) (*Store, error) { return OpenConfig(Config{Dir: dir}) }
 
 // OpenConfig is like Open with more options.
 func OpenConfig(cfg Config) (*Store, error) {
-	return openOn(vfs.Default, cfg)
+	return openOn(cmp.Or(cfg.MetaFS, vfs.Default), cfg)
 }
 
 // CheckRoom returns ErrFull if the disk is too full to open the store in dir. Another process may have it open.

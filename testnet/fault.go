@@ -6,6 +6,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/cockroachdb/pebble/v2/vfs"
+
 	"github.com/meshnode/meshnode/internal/base/lifetime"
 )
 
@@ -27,6 +29,9 @@ func (t *Net) PowerOff(i int) {
 	m.lifecycle.Lock()
 	defer m.lifecycle.Unlock()
 	t.links.Unplug(i)
+	if m.metaFS != nil { // before the kill, which closes the store
+		m.metaFS = m.metaFS.CrashClone(vfs.CrashCloneCfg{})
+	}
 	if t.kill(m) {
 		t.events.add(Event{Kind: Killed, Node: i, Peer: Nobody, Text: "without power"})
 	}

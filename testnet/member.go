@@ -15,6 +15,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/internal/base/tuning"
@@ -42,6 +43,8 @@ type member struct {
 	starts int
 	funcs  map[string]node.Func // from SetFuncs, or nil
 	woken  chan struct{}        // closed when a suspended node resumes; nil if it is not suspended
+
+	metaFS *vfs.MemFS // nil unless a power failure drops unflushed writes; guarded by lifecycle
 }
 
 func (t *Net) newMember(i int) *member {
@@ -115,6 +118,10 @@ func (t *Net) nodeConfig(m *member, token string) node.Config {
 			return t.cfg.Shell(ctx, m.num, command, stdout)
 		}
 	}
+	if tuning.Of(&t.cfg.limits).LosesUnflushed {
+		m.metaFS = cmp.Or(m.metaFS, vfs.NewCrashableMem())
+		cfg.Faults.MetaFS = m.metaFS
+	}
 	if t.cfg.Logger != nil {
 		cfg.Logger = t.cfg.Logger(m.num)
 	}
@@ -178,6 +185,7 @@ func (t *Net) invite(region string, roles []string) (string, error) {
 
 // wipe removes the member's disk.
 func (m *member) wipe() error {
+	m.metaFS = nil
 	if err := os.RemoveAll(m.dir); err != nil {
 		return fmt.Errorf("removing the disk of node %d: %w", m.num, err)
 	}

@@ -35,7 +35,7 @@ meshnode job cancel train`,
 		subcommands: []*cobra.Command{
 			newJobList(a), newJobStatus(a), newJobWait(a), newJobResult(a), newJobLogs(a), newJobCounters(a),
 			newJobExplain(a), newJobCancel(a), newJobRemove(a), newJobRetry(a), newJobShell(a), newJobRuns(a),
-			newJobTakeOver(a),
+			newJobTakeOver(a), newJobChoose(a),
 		},
 	})
 }
@@ -44,15 +44,14 @@ func newJobWait(a *app) *cobra.Command {
 	return a.define(command{
 		use:   "wait JOB",
 		short: "Wait for a job to finish",
-		details: `The exit status is 1 if the job failed or was cancelled, or if a command of meshnode submit
-or each failed. Ctrl-C stops waiting and leaves the job running.`,
+		details: `The exit status is 1 if the job failed, was cancelled or has a conflict, or if a command of
+meshnode submit or each failed. Ctrl-C stops waiting and leaves the job running.`,
 		example: "meshnode job wait JOB\nmeshnode job wait JOB && meshnode job result JOB",
 		args:    exactly(1, "one job"),
 		json:    true,
 		onNode: reportOnJob(func(x *invocation, job protocol.CID) error {
 			st, err := submit.Wait(x.ctx, x.node, job, os.Stderr)
 			if err == nil {
-				x.warnOfRivalFiles(job)
 				err = advice.CommandsError(st)
 			}
 			if errors.As(err, new(*clierr.SignalError)) {
@@ -78,11 +77,7 @@ func newJobResult(a *app) *cobra.Command {
 			output = io.Discard
 			out.List = func(changes receive.Changes) error { return printChanges(x, changes) }
 		}
-		if err := out.Fetch(x.ctx, x.node, job, output, os.Stderr); err != nil {
-			return err
-		}
-		x.warnOfRivalFiles(job)
-		return nil
+		return out.Fetch(x.ctx, x.node, job, output, os.Stderr)
 	}
 	cmd := a.define(command{
 		use:   "result JOB",
@@ -142,7 +137,7 @@ meshnode job result JOB --node laptop --files other`,
 	cmd.Flags().BoolVar(&out.Leftovers, "leftovers", false, "with --files: fetch the files that scripts wrote and did not return")
 	cmd.Flags().BoolVar(&out.Checkpoint, "checkpoint", false, "with --files: fetch the newest checkpoint of a script or its --task, even while it runs")
 	cmd.Flags().StringVar(&out.Run, "task", "", "the run of a schedule, by its number (default: the latest); with --node, a task of any job")
-	cmd.Flags().StringVar(&out.Node, "node", "", "take the task's run on this node, even if it does not count; see job runs")
+	cmd.Flags().StringVar(&out.Node, "node", "", "take this node's result in a conflict, or its run of a task; see job runs")
 	cmd.Flags().BoolVar(&out.Force, "force", false, "with --files: replace existing files")
 	cmd.Flags().BoolVar(&out.DryRun, "dry-run", false, "with --files: list what would be written, replaced and removed, and change nothing")
 	return cmd

@@ -97,16 +97,6 @@ func (x *invocation) optional(details string, err error) error {
 	return nil
 }
 
-// warnOfRivalFiles warns if a job may have got the files of a dependency's run that does not count.
-func (x *invocation) warnOfRivalFiles(job protocol.CID) {
-	st, _ := x.jobStatus(job) // the caller has reported why it is unavailable
-	for _, c := range st.ChangedOutcomes {
-		if c.Job == job && c.Files {
-			fmt.Fprintln(x.stderr, "meshnode: warning: "+render.ChangedOutcome(job, c))
-		}
-	}
-}
-
 // jobFacts lays out the rows of job status. Those that depend on the job's kind come from d.
 func jobFacts(st node.JobStatus, d render.Description, known render.Names) [][]string {
 	rows := render.Facts{{"job", st.Job.String()}, {"name", render.OrDash(st.Name)}, {"state", render.JobState(st)}}

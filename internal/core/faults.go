@@ -8,6 +8,7 @@ import (
 	"math/rand/v2"
 	"time"
 
+	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/api"
@@ -52,6 +53,8 @@ type Faults struct {
 	// Window is how many jobs of one queue the node keeps in memory, and MaxOpenJobs how many it accepts. Zero selects
 	// the defaults.
 	Window, MaxOpenJobs int
+	// MetaFS is that of storage.Config. With it, a testing node flushes its store.
+	MetaFS vfs.FS
 	// Lite leaves out all features, as package lite does. The node can still serve the command line.
 	Lite bool
 }

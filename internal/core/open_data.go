@@ -40,7 +40,9 @@ func (n *Node) openStore() error {
 			"and the original must stay stopped", "dir", n.Config.Dir)
 	}
 
-	n.Store, err = storage.OpenConfig(storage.Config{Dir: n.Config.Path(StoreDir), Volatile: n.Config.Testing, Quota: n.Config.Quota})
+	cfg := storage.Config{Dir: n.Config.Path(StoreDir), Quota: n.Config.Quota, MetaFS: n.Config.Faults.MetaFS}
+	cfg.Volatile = n.Config.Testing && cfg.MetaFS == nil
+	n.Store, err = storage.OpenConfig(cfg)
 	if errors.Is(err, storage.ErrInUse) {
 		return fmt.Errorf("%w: %s", api.ErrInUse, n.Config.Dir)
 	} else if err != nil {

@@ -83,6 +83,8 @@ type (
 	Error = api.ItemError
 	// Errors lists the failed items of SubmitAll, or of a map with the option Partial. See [api.ItemErrors].
 	Errors = api.ItemErrors
+	// ConflictError names the nodes that have different values of a call; see Job.Choose and [api.ConflictError].
+	ConflictError = api.ConflictError
 )
 
 // ErrCanceled is the error of Job.Wait for a job that was canceled. It wraps api.ErrJobFailed.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/meshnode/meshnode/api"
@@ -77,6 +78,9 @@ func markOutage(err error) error {
 // job. If the function has failed for the last time, the error is an *Error. Wait also fails with ErrCanceled, and with
 // api.ErrJobFailed if the job has expired or keeps crashing its nodes.
 //
+// No other value replaces the one that Wait returns. If nodes that were out of contact have each finished the call, with
+// different values, Wait fails with a *ConflictError from their meeting until Choose is called.
+//
 // For a job of SubmitAll, Wait returns the values in the order of the items. If some have failed, it returns Errors along
 // with the other values.
 //
@@ -99,6 +103,9 @@ func (j *Job[Out]) Wait(ctx context.Context) (none Out, _ error) {
 	}
 	if st.State == protocol.StateCancelled {
 		return none, cause.WithDetail(ErrCanceled, "job "+j.ID)
+	}
+	if len(st.Conflict) > 0 {
+		return none, &ConflictError{Job: st.Job, Nodes: conflictNames(c, st)}
 	}
 	if j.all == nil {
 		if failed := c.Maps.FailedCall(ctx, st); failed != nil {
@@ -132,6 +139,42 @@ func (j *Job[Out]) Cancel(ctx context.Context) error {
 		return err
 	}
 	return markOutage(c.Jobs.Cancel(ctx, found.ID))
+}
+
+// Choose settles a conflict in favor of the value of a node, which is one of ConflictError.Nodes. It fails with
+// api.ErrInput if the job has no conflict, or no value from that node.
+func (j *Job[Out]) Choose(ctx context.Context, node string) error {
+	c, found, err := j.findWhole(ctx)
+	if err != nil {
+		return err
+	}
+	st, err := c.Jobs.Status(ctx, found.ID)
+	if err != nil {
+		return markOutage(err)
+	}
+
+	names := conflictNames(c, st)
+	at := slices.Index(names, node)
+	switch {
+	case len(names) == 0:
+		return fmt.Errorf("%w: job %s has no conflict to settle", api.ErrInput, j.ID)
+	case at < 0:
+		return fmt.Errorf("%w: job %s has values from the nodes %q, and none from %q", api.ErrInput, j.ID, names, node)
+	}
+	return markOutage(c.Jobs.Choose(ctx, found.ID, st.Conflict[at].Root))
+}
+
+// conflictNames returns a different name for each success in a conflict. One whose node shares its name gets its root too.
+func conflictNames(c *core.Node, st api.JobStatus) (names []string) {
+	for i, s := range st.Conflict {
+		name := c.Mesh.NameOf(s.Node)
+		sharesName := func(other protocol.Success) bool { return other != st.Conflict[i] && c.Mesh.NameOf(other.Node) == name }
+		if slices.ContainsFunc(st.Conflict, sharesName) {
+			name += "/" + s.Root.String()
+		}
+		names = append(names, name)
+	}
+	return names
 }
 
 // Retry submits a job that has failed or was canceled once more, and returns the new job. That has the same item and

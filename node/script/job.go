@@ -64,6 +64,9 @@ func (j *Job) awaitTasks(ctx context.Context) (api.JobStatus, []api.CommandStatu
 	if err != nil {
 		return status, nil, err
 	}
+	if status.IsWithheld() {
+		return status, nil, j.failure(ctx, status, nil)
+	}
 	tasks, err := j.Node.Batch().Commands(ctx, j.ID)
 	return status, tasks, err
 }

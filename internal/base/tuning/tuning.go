@@ -10,6 +10,8 @@ type Limits struct {
 	Window int
 	// Majority is that of node.Config.
 	Majority bool
+	// LosesUnflushed makes a power failure drop the metadata and the small blocks that a node has not flushed.
+	LosesUnflushed bool
 }
 
 // Holder has the Limits of a configuration. A public type embeds it under an unexported name, and so gains no exported

@@ -11,6 +11,7 @@ import (
 	"github.com/meshnode/meshnode/internal/base/stream"
 	"github.com/meshnode/meshnode/internal/core/task/ops"
 	"github.com/meshnode/meshnode/internal/core/task/record"
+	"github.com/meshnode/meshnode/internal/core/task/shellcmd"
 	"github.com/meshnode/meshnode/internal/core/task/shuffle"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage"
@@ -91,6 +92,11 @@ func (t *running) store(ctx context.Context, in *taskInput) (Output, error) {
 	}
 	defer up.close()
 	to := &lastLine{w: up}
+	if t.w.Manifest.Traits().Commands {
+		reports := shellcmd.NewFingerprinter()
+		to.w = io.MultiWriter(up, reports)
+		defer func() { t.output = reports.Sum() }()
+	}
 	if err := t.steps(ctx, in, to); err != nil {
 		return t.stoppedReport(ctx, up), err
 	}

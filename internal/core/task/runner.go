@@ -189,7 +189,7 @@ func (r *Runner) Run(ctx context.Context, w Work) (Output, error) {
 	t.inherit()
 	out, err := t.runAndWait(WithGPUs(ctx, w.Grant.GPUs))
 	if err == nil {
-		out.Outcome = protocol.Outcome{FailedItems: int(t.failedItems.Load()), Skipped: t.skipped, Read: t.inputs.bytesRead()}
+		out.Outcome = protocol.Outcome{FailedItems: int(t.failedItems.Load()), Skipped: t.skipped, Read: t.inputs.bytesRead(), Output: t.output}
 		if w.Manifest.Traits().Scripts && len(t.stage.Steps) > 0 { // they would make the receipts of short tasks much larger
 			out.Outcome.PeakMemory = t.peak.Load()
 			out.Outcome.CPUTime = time.Duration(t.cpu.Load())
@@ -284,6 +284,8 @@ type running struct {
 	reported bool // the latest program has written the whole report of a command
 	attempt  int  // from 1; see runTries
 	skipped  bool // the program failed, and the task produces empty output
+
+	output protocol.Fingerprint // see protocol.Outcome
 
 	reason      atomic.Pointer[string]              // see Summary
 	status      atomic.Int64                        // see Output.FailedStatus

@@ -98,6 +98,7 @@ func handleJobs(mux *http.ServeMux, n *node.Node) {
 	route.Cancel.Handle(mux, n.Cancel)
 	route.Stop.Handle(mux, n.Stop)
 	route.TakeOver.Handle(mux, n.TakeOver)
+	route.Choose.Handle(mux, func(ctx context.Context, q route.Choice) error { return n.Choose(ctx, q.Job, q.Root) })
 	route.RemoveJob.Handle(mux, n.RemoveJob)
 	handleBatch(mux, n.Batch())
 }

@@ -249,7 +249,7 @@ func (w *waiter) receiver(ctx context.Context, task int) shellcmd.CreateFunc {
 func (w *waiter) summarize(st api.JobStatus) error {
 	w.stderr.missed.report(w.job, w.returned, w.stderr.Writer)
 	w.lost.PrintScript(w.stderr, st.Job)
-	if missing := len(w.job.Returns) - len(w.finished) + w.stopped; missing > 0 {
+	if missing := len(w.job.Returns) - len(w.finished) + w.stopped; missing > 0 || st.IsWithheld() {
 		st.Error = w.names.Replace(st.Error)
 		if err := advice.JobError(st); err != nil {
 			return err

@@ -8,6 +8,8 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/cause"
+	"github.com/meshnode/meshnode/internal/cli/ui/advice"
+	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/internal/core/pool/value"
 	"github.com/meshnode/meshnode/internal/frontend/receive"
 	"github.com/meshnode/meshnode/internal/server/localapi"
@@ -48,8 +50,15 @@ func (o Output) Fetch(ctx context.Context, c *localapi.Client, job protocol.CID,
 	if o.Leftovers {
 		return o.withReceiver(ctx, c, st, stderr, func(files *receive.Receiver) error { return fetchLeftovers(ctx, c, job, files) })
 	}
+	if o.Node != "" && o.Run == "" && len(st.Conflict) > 0 {
+		return o.collectSuccess(ctx, c, st, stdout, stderr)
+	}
 	if o.Node != "" {
 		return o.collectOnNode(ctx, c, st, stdout, stderr)
+	}
+	if st.IsWithheld() {
+		st.Error = render.FetchNames(ctx, c).Replace(st.Error)
+		return advice.JobError(st)
 	}
 	if HasValue(st) && o.Path == "" && Available(st) {
 		return o.printValue(ctx, c, job, stdout, stderr)
@@ -66,7 +75,11 @@ func (o Output) printValue(ctx context.Context, c *localapi.Client, job protocol
 	if err := o.FetchPlain(ctx, c, job, &encoded, stderr); err != nil {
 		return err
 	}
-	text, err := value.Show(bytes.TrimSuffix(encoded.Bytes(), []byte("\n")))
+	return showValue(stdout, encoded.Bytes())
+}
+
+func showValue(stdout io.Writer, encoded []byte) error {
+	text, err := value.Show(bytes.TrimSuffix(encoded, []byte("\n")))
 	if err != nil {
 		return cause.WithHint(fmt.Errorf("the value cannot be shown as JSON: %w", err), "save its encoded form with --out")
 	}

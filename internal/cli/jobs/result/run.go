@@ -110,16 +110,22 @@ func (o Output) collectReport(
 	r.sentTo = func(int) receive.Sent {
 		return receive.Sent{Job: st.Job, Task: dirrecord.NoTask, Inputs: Inputs(c, st.Job).Task(ctx, task)}
 	}
-	err = o.withReceiver(ctx, c, st, stderr, func(files *receive.Receiver) error {
-		return o.writePieces(ctx, stdout, func(open openFunc) error {
-			r.open, r.files = open, files
-			return r.stream(func(w io.Writer) error { return c.Cat(ctx, report, w) }, 0)
-		})
-	})
-	r.outside.print(stderr, o.Files)
-	if err != nil {
+	if err := o.readReports(ctx, c, st, r, report, stdout, stderr); err != nil {
 		return nil, err
 	}
 	r.failed = 0 // a single run cannot be retried, so the caller words its error
 	return r.first, r.summarize(st, stderr)
+}
+
+// readReports lets r write the output and the files in some consecutive reports.
+func (o Output) readReports(
+	ctx context.Context, c *localapi.Client, st api.JobStatus, r *reportReader, reports protocol.CID, stdout, stderr io.Writer,
+) error {
+	defer r.outside.print(stderr, o.Files)
+	return o.withReceiver(ctx, c, st, stderr, func(files *receive.Receiver) error {
+		return o.writePieces(ctx, stdout, func(open openFunc) error {
+			r.open, r.files = open, files
+			return r.stream(func(w io.Writer) error { return c.Cat(ctx, reports, w) }, 0)
+		})
+	})
 }

@@ -34,6 +34,9 @@ func JobError(st api.JobStatus) error {
 	if st.Name != "" {
 		what += " (" + termtext.Printable(st.Name) + ")"
 	}
+	if st.IsWithheld() {
+		return cause.WithHint(fmt.Errorf("%s has no result: %s", what, st.Error), render.Withheld(st))
+	}
 	switch st.State {
 	case protocol.StateFailed:
 		err := fmt.Errorf("%s failed\n%s", what, st.Error)

@@ -286,6 +286,8 @@ func (j Job) next() (rows render.Facts) {
 		rows.Add("next", "see its successor: "+j.Program+" job status "+st.Service.Successor.String())
 	case st.Schedule.Repeats():
 		rows.Add("next", "list its runs: "+j.command("runs"))
+	case st.IsWithheld():
+		rows.Add("next", render.Withheld(st))
 	case j.Retry.Defined():
 		rows.Add("next", "see its retry: "+j.Program+" job status "+j.Retry.String())
 	case EndedBadly(st):

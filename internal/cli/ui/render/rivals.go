@@ -11,9 +11,13 @@ import (
 
 // repeatedFacts says what became of the tasks of a job that ran more than once, and of its earlier outcome.
 func repeatedFacts(st api.JobStatus, names Names) (rows Facts) {
-	// The reports of commands and items include timings, so two runs always differ.
+	// The reports of commands and items may include timings, so two runs differ.
 	hasReports := st.Commands || st.Items > 0
 	switch {
+	case len(st.Conflict) > 0:
+		for _, s := range st.Conflict {
+			rows.Add("conflict", names.Of(s.Node)+" has the result "+s.Root.String())
+		}
 	case st.Rivals > 0:
 		rows.Add("repeated", fmt.Sprintf("%s not count, because another run of the same task was preferred; see: meshnode job runs %s",
 			quantity.CountAs(st.Rivals, "run does", "runs do"), st.Job))
@@ -30,16 +34,19 @@ func repeatedFacts(st api.JobStatus, names Names) (rows Facts) {
 	return rows
 }
 
+// Withheld says what to do about a job whose result is withheld; see api.JobStatus.IsWithheld.
+func Withheld(st api.JobStatus) string {
+	switch {
+	case len(st.Conflict) > 0:
+		return fmt.Sprintf("see a result with: meshnode job result %[1]s --node NODE, and keep one with: meshnode job choose %[1]s --node NODE", st.Job)
+	case st.Cause == protocol.CauseConflict:
+		return "settle the conflict of that job with: meshnode job choose JOB --node NODE"
+	}
+	return "submit this job again; meshnode job result " + st.Job.String() + " --node NODE still prints what it has produced"
+}
+
 // ChangedOutcome describes a link from the view of one of its two jobs.
 func ChangedOutcome(job protocol.CID, c api.ChangedOutcome) string {
-	switch {
-	case c.Files && c.Job == job:
-		return fmt.Sprintf("job %s has succeeded twice, and this job may have used the files of the run that does not count; "+
-			"to be sure, submit this job again", jobLabel(c.Earlier, c.EarlierName))
-	case c.Files:
-		return fmt.Sprintf("the dependent %s may have used the files of a run that does not count", jobLabel(c.Job, c.Name))
-	}
-
 	started := "started"
 	if c.Uncertain {
 		started = "may have started"

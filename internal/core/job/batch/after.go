@@ -29,6 +29,9 @@ func (s *Service) Returned(ctx context.Context, w task.Work, partial bool, to *w
 		writers: map[string]protocol.CID{}, before: map[protocol.CID]map[protocol.CID]bool{}, removed: map[string]bool{},
 	}
 	defer func() { in.release() }()
+	if err := in.checkBasis(ctx); err != nil {
+		return err
+	}
 	if _, err := in.addAll(ctx, w.Manifest.After, 0); err != nil {
 		return err
 	}
@@ -82,6 +85,31 @@ type inheritance struct {
 	removed  map[string]bool         // the names that the last job to change them has removed
 	repeated string                  // a name from two commands of which neither waited for the other
 	revived  string                  // likewise, if one of them has removed it
+}
+
+// checkBasis fails if a dependency has another success than the one that has let the job start. All tasks of an array
+// therefore get the same files.
+func (in *inheritance) checkBasis(ctx context.Context) error {
+	if len(in.work.Manifest.After) == 0 {
+		return nil
+	}
+	own, err := in.finder.state(ctx, in.work.Job)
+	if err != nil {
+		return unreadable(in.work.Job, err)
+	}
+	for _, b := range own.Basis {
+		st, err := in.finder.state(ctx, b.Job)
+		if err != nil || b.Output == protocol.NoSuccess { // find decides about a job that is gone
+			continue
+		}
+		switch cause, why := b.Check(&st); {
+		case cause == protocol.CauseStale && !st.Contest.IsZero():
+			return &task.Failed{Kind: protocol.FailLoad, Text: why + "; submit this job again"}
+		case cause != "": // the nodes in reach may not know of the conflict yet
+			return unreadable(b.Job, errConflict)
+		}
+	}
+	return nil
 }
 
 // addAll adds jobs to the order, and returns those jobs with all that they have waited for.

@@ -79,6 +79,8 @@ var (
 	errLost = errors.New("its files are gone")
 	// errForgone is for an indirect ancestor whose files a job has never had.
 	errForgone = errors.New("it was gone before")
+	// errConflict is for an ancestor whose files a job must wait for.
+	errConflict = errors.New("it has different results, and none is chosen yet; see meshnode job status")
 )
 
 // isGone reports whether err is for a job that was removed or has expired.
@@ -124,7 +126,7 @@ func (p *perJob[V]) get(id protocol.CID, compute func() (V, error)) (V, error) {
 // They are then on this node.
 func (f *ancestorFinder) find(ctx context.Context, heir *protocol.Manifest, id protocol.CID) (*ancestor, error) {
 	direct := slices.Contains(heir.After, id)
-	st, err := f.states.get(id, func() (protocol.JobState, error) { return f.service.Jobs.Lookup(ctx, id) })
+	st, err := f.state(ctx, id)
 	switch {
 	case isGone(err) && direct:
 		return nil, errLost
@@ -132,12 +134,20 @@ func (f *ancestorFinder) find(ctx context.Context, heir *protocol.Manifest, id p
 		return nil, errForgone
 	case err != nil:
 		return nil, err
+	case st.Cause == protocol.CauseConflict && st.Removal == nil:
+		return nil, errConflict
+	case st.Cause == protocol.CauseConflict:
+		return nil, errLost
 	case st.Removal == nil:
 		return f.ancestors.get(id, func() (*ancestor, error) { return f.service.readAncestor(ctx, st, f.started || st.State.Ended()) })
 	case !direct && removedBefore(st, heir): // a submission refuses a direct one that was removed
 		return nil, errForgone
 	}
 	return f.ancestors.get(id, func() (*ancestor, error) { return f.service.readRemoved(ctx, st) })
+}
+
+func (f *ancestorFinder) state(ctx context.Context, id protocol.CID) (protocol.JobState, error) {
+	return f.states.get(id, func() (protocol.JobState, error) { return f.service.Jobs.Lookup(ctx, id) })
 }
 
 // readRemoved returns an ancestor that was removed, and fetches its reports. It fails with errLost.

@@ -40,6 +40,7 @@ const parallelQueries = 8
 type Jobs interface {
 	State(ctx context.Context, job protocol.CID) (protocol.JobState, error)
 	Lookup(ctx context.Context, job protocol.CID) (protocol.JobState, error)
+	CheckBasis(ctx context.Context, s protocol.JobState) protocol.JobState
 	Track(job protocol.CID) *client.Tracker
 	Runs(ctx context.Context, s protocol.JobState) []protocol.TaskRun
 	StoppedRuns(ctx context.Context, s protocol.JobState) []protocol.TaskRun

@@ -27,6 +27,7 @@ func (s *Service) pollDependencies(ctx context.Context) {
 		began := time.Now()
 		fanout.Each(parallelQueries, s.Coordinators.Dependencies(ctx), func(_ int, job protocol.CID) {
 			if st, err := s.Jobs.Lookup(ctx, job); err == nil { // a removed job still tells how it ended
+				st = s.Jobs.CheckBasis(ctx, st)
 				if st.State.Ended() {
 					st.Running = s.stoppingRuns(ctx, &st)
 				}

@@ -11,6 +11,7 @@ import (
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/fanout"
 	"github.com/meshnode/meshnode/internal/core/data/unixfs"
+	"github.com/meshnode/meshnode/internal/core/job/client"
 	"github.com/meshnode/meshnode/internal/core/job/jobquery"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/scheduler"
@@ -36,6 +37,9 @@ func (s *Service) Retry(ctx context.Context, id protocol.CID, spec api.RetrySpec
 	}
 	if j.manifest.Schedule.Repeats() {
 		return api.Retried{}, fmt.Errorf("%w: job %s is a schedule, whose runs cannot be repeated; submit its script without --cron", api.ErrInput, id)
+	}
+	if err := client.CheckNoConflict(j.state); err != nil {
+		return api.Retried{}, err
 	}
 	if !j.state.State.Ended() {
 		return api.Retried{}, fmt.Errorf("%w: only a job that has ended can be retried", api.ErrNotFinished)

@@ -105,15 +105,23 @@ func (c *Client) end(ctx context.Context, f protocol.Fact) error {
 	if f, err = adaptToService(f, &s); err != nil {
 		return err
 	}
-	f.At = c.cluster.Clock.Local()
 	f.CutOff = f.Kind == protocol.Cancelled && c.cluster.CutOff()
+	if err := c.state(ctx, s, f, rpc.CallWait); err != nil {
+		return fmt.Errorf("no coordinator accepted the cancellation: %w", err)
+	}
+	return nil
+}
+
+// state signs a user's fact, and sends it to the job's coordinators. It fails unless one of them has stored it.
+func (c *Client) state(ctx context.Context, s protocol.JobState, f protocol.Fact, wait time.Duration) error {
+	f.At = c.cluster.Clock.Local()
 	signed, err := c.cluster.Seen.SignFact(f, c.cluster.Key())
 	if err != nil {
 		return err
 	}
 	accepted, last := false, errors.New("none of them knows the job")
 	for i, id := range s.Stewards {
-		a, err := rpc.Ask(ctx, c.cluster.Wire, id, protocol.CancelCall, &protocol.Cancel{Job: f.Job, Fact: signed}, rpc.CallWait)
+		a, err := rpc.Ask(ctx, c.cluster.Wire, id, protocol.CancelCall, &protocol.Cancel{Job: f.Job, Fact: signed}, wait)
 		if err != nil && i == 0 && f.Run != nil { // it would learn of the fact from the others, and might ignore it
 			return fmt.Errorf("the job's coordinator did not cancel the task: %w", err)
 		}
@@ -124,7 +132,7 @@ func (c *Client) end(ctx context.Context, f protocol.Fact) error {
 		accepted = accepted || a.Known
 	}
 	if !accepted {
-		return fmt.Errorf("no coordinator accepted the cancellation: %w", last)
+		return last
 	}
 	return nil
 }

@@ -13,7 +13,7 @@ import (
 
 // A job's failure may be voided after a retry or a dependent has started because of it. Nothing records which
 // outcome those saw, and clocks cannot tell. Their own conditions can: a job that ran only after a failure must
-// have seen one. A dependent of a job that succeeded twice may have read the files of either run.
+// have seen one.
 
 const (
 	// maxLaterJobs bounds the newest jobs among which the retries and dependents of a job are sought.
@@ -33,8 +33,8 @@ func (c *Client) ChangedOutcomes(ctx context.Context, job protocol.CID) ([]api.C
 	defer cancel()
 
 	out := append([]api.ChangedOutcome{}, c.changedBefore(search, s)...)
-	if lost := c.lostOutcomes(search, s); lost.failure || lost.success {
-		out = append(out, c.startedAfter(search, s, lost)...)
+	if c.hasLostFailure(search, s) {
+		out = append(out, c.startedAfter(search, s)...)
 	}
 	return out, ctx.Err()
 }
@@ -48,13 +48,13 @@ func (c *Client) changedBefore(ctx context.Context, s protocol.JobState) []api.C
 		if err != nil {
 			return
 		}
-		links[i] = t.link(s, earlier, c.lostOutcomes(ctx, earlier))
+		links[i] = t.link(s, earlier, c.hasLostFailure(ctx, earlier))
 	})
 	return slices.DeleteFunc(links, isNoLink)
 }
 
-// startedAfter returns the links from later jobs to one that has lost some outcomes.
-func (c *Client) startedAfter(ctx context.Context, earlier protocol.JobState, lost lostOutcomes) []api.ChangedOutcome {
+// startedAfter returns the links from later jobs to one that has lost a failure.
+func (c *Client) startedAfter(ctx context.Context, earlier protocol.JobState) []api.ChangedOutcome {
 	jobs := c.lister.find(ctx, jobquery.Query{Limit: maxLaterJobs}, new(api.JobList)).found.sorted()
 	jobs = jobs[:min(len(jobs), maxLaterJobs)]
 
@@ -65,7 +65,7 @@ func (c *Client) startedAfter(ctx context.Context, earlier protocol.JobState, lo
 		}
 		triggers := c.triggersOf(ctx, *later)
 		if at := slices.IndexFunc(triggers, func(t trigger) bool { return t.job == earlier.Job }); at >= 0 {
-			links[i] = triggers[at].link(*later, earlier, lost)
+			links[i] = triggers[at].link(*later, earlier, true)
 		}
 	})
 	return slices.DeleteFunc(links, isNoLink)
@@ -73,27 +73,10 @@ func (c *Client) startedAfter(ctx context.Context, earlier protocol.JobState, lo
 
 func isNoLink(link api.ChangedOutcome) bool { return !link.Job.Defined() }
 
-// lostOutcomes says which kinds of outcomes a job has had that no longer count.
-type lostOutcomes struct {
-	failure bool // it was reopened, or has a failed run that another one has outranked
-	success bool // a task has succeeded twice, with different results
-}
-
-func (c *Client) lostOutcomes(ctx context.Context, s protocol.JobState) lostOutcomes {
-	lost := lostOutcomes{failure: s.Epoch > 0}
-	if s.Rivals == 0 {
-		return lost
-	}
-	for _, r := range c.Runs(ctx, s) {
-		switch {
-		case !isDiscarded(r, s.Mode):
-		case r.Outcome().FailedItems > 0:
-			lost.failure = true
-		case r.Result.Defined() && !r.Superseded:
-			lost.success = s.Ambiguous
-		}
-	}
-	return lost
+// hasLostFailure reports whether a job was reopened, or has a failed run that another one has outranked.
+func (c *Client) hasLostFailure(ctx context.Context, s protocol.JobState) bool {
+	isLost := func(r protocol.TaskRun) bool { return isDiscarded(r, s.Mode) && r.Outcome().FailedItems > 0 }
+	return s.Epoch > 0 || s.Rivals > 0 && slices.ContainsFunc(c.Runs(ctx, s), isLost)
 }
 
 // trigger is an earlier job whose outcome has let another one start.
@@ -103,7 +86,7 @@ type trigger struct {
 	condition protocol.Condition // of a dependent
 }
 
-// triggersOf returns the triggers of a job. Only a script can wait for anything but a success, or gets files.
+// triggersOf returns the triggers of a job. Only a script can wait for anything but a success.
 func (c *Client) triggersOf(ctx context.Context, s protocol.JobState) (out []trigger) {
 	if s.RetryOf.Defined() {
 		out = append(out, trigger{job: s.RetryOf, retry: true})
@@ -125,18 +108,14 @@ func (c *Client) triggersOf(ctx context.Context, s protocol.JobState) (out []tri
 }
 
 // link returns the link from a job to its trigger, or the zero value if the trigger's state still explains why
-// the job has started, and which files it got.
-func (t trigger) link(later, earlier protocol.JobState, lost lostOutcomes) api.ChangedOutcome {
+// the job has started.
+func (t trigger) link(later, earlier protocol.JobState, hasLostFailure bool) api.ChangedOutcome {
 	link := api.ChangedOutcome{Job: later.Job, Name: later.Name, Earlier: earlier.Job, EarlierName: earlier.Name, Retry: t.retry}
 	isFinal := earlier.State == protocol.StateFinal
 	hasAllResults := earlier.Done == earlier.Total // otherwise Unwell may be too low
 
 	var changed bool
 	switch {
-	case !t.retry && lost.success:
-		changed = true
-		link.Uncertain = true
-		link.Files = true
 	case !t.retry && t.condition == protocol.AfterSuccess:
 	case !earlier.State.Ended(): // unless it was reopened, the nodes in reach have merely missed its end
 		changed = earlier.Epoch > 0
@@ -144,7 +123,7 @@ func (t trigger) link(later, earlier protocol.JobState, lost lostOutcomes) api.C
 	case t.retry:
 		changed = later.Parts > earlier.Unwell
 	case t.condition == protocol.AfterAny:
-		changed = earlier.Unwell == 0 && lost.failure
+		changed = earlier.Unwell == 0 && hasLostFailure
 		link.Uncertain = true
 	default:
 		changed = earlier.Unwell == 0

@@ -31,21 +31,10 @@ func TestTriggerLinksOnlyAChangedOutcome(t *testing.T) {
 		"any outcome, and it is a success": {onAny, final(0), true, true},
 		"any outcome, and there is none":   {onAny, reopened, true, false},
 	} {
-		link := c.trigger.link(protocol.JobState{Job: jobtest.JobID(1), Parts: 2}, c.earlier, lostOutcomes{failure: true})
+		link := c.trigger.link(protocol.JobState{Job: jobtest.JobID(1), Parts: 2}, c.earlier, true)
 		if isNoLink(link) == c.linked || link.Uncertain != c.uncertain {
 			t.Errorf("%s: got %+v", name, link)
 		}
-	}
-}
-
-func TestDependentOfTwoSuccessesMayHaveTheOtherFiles(t *testing.T) {
-	later, earlier := protocol.JobState{Job: jobtest.JobID(1)}, protocol.JobState{State: protocol.StateFinal, Total: 1, Done: 1}
-	onSuccess := trigger{condition: protocol.AfterSuccess}
-	if link := onSuccess.link(later, earlier, lostOutcomes{success: true}); !link.Files || !link.Uncertain {
-		t.Errorf("after two successes: got %+v", link)
-	}
-	if link := onSuccess.link(later, earlier, lostOutcomes{failure: true}); !isNoLink(link) {
-		t.Errorf("after a void failure: got %+v", link)
 	}
 }
 

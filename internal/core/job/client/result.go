@@ -23,7 +23,7 @@ import (
 const finalFor = 10 * time.Second
 
 // finalJob is the last job that was seen to be final. A waiter usually asks for the result next,
-// and that cannot change.
+// and no other result can replace that.
 type finalJob struct {
 	state protocol.JobState
 	seen  time.Time
@@ -36,20 +36,29 @@ func isSettled(s *protocol.JobState) bool {
 }
 
 func (c *Client) rememberIfFinal(s protocol.JobState) bool {
-	if !isSettled(&s) {
-		return false
+	if isSettled(&s) {
+		c.lastFinal.Store(&finalJob{s, time.Now()})
+		return true
 	}
-	c.lastFinal.Store(&finalJob{s, time.Now()})
-	return true
+	if f := c.lastFinal.Load(); f != nil && f.state.Job == s.Job && s.State.Ended() {
+		c.lastFinal.CompareAndSwap(f, nil)
+	}
+	return false
+}
+
+// recentState is like State, but may return the cached state of a final job.
+func (c *Client) recentState(ctx context.Context, job protocol.CID) (protocol.JobState, error) {
+	if f := c.lastFinal.Load(); f != nil && f.state.Job == job && time.Since(f.seen) < finalFor {
+		return f.state, nil
+	}
+	return c.State(ctx, job)
 }
 
 // Finished returns the state of a job that has a result. It fails with api.ErrUnknownJob,
 // api.ErrNotFinished and api.ErrJobFailed, and for a service with api.ErrInput.
 func (c *Client) Finished(ctx context.Context, job protocol.CID) (protocol.JobState, error) {
-	if f := c.lastFinal.Load(); f != nil && f.state.Job == job && time.Since(f.seen) < finalFor {
-		return f.state, nil
-	}
-	s, err := c.State(ctx, job)
+	s, err := c.recentState(ctx, job)
+	s = c.CheckBasis(ctx, s)
 	switch {
 	case err != nil:
 		return s, err

@@ -3,6 +3,7 @@ package client
 import (
 	"cmp"
 	"context"
+	"maps"
 	"slices"
 	"time"
 
@@ -67,6 +68,13 @@ func (l *lister) gapsOf(answered map[peer.ID]bool) (missed gaps) {
 		}
 	}
 
+	reached := slices.DeleteFunc(slices.Collect(maps.Keys(answered)), func(id peer.ID) bool { return !answered[id] })
+	missed.add(gaps{before: l.lastWipeOut(reached)})
+	return missed
+}
+
+// lastWipeOut is like the function, for this region if only some of its members are reached.
+func (l *lister) lastWipeOut(reached []peer.ID) time.Time {
 	turned := map[peer.ID]time.Time{}
 	for _, m := range slices.Concat(l.cluster.Members(), l.cluster.Away()) {
 		turned[m.ID] = m.Turned
@@ -75,13 +83,12 @@ func (l *lister) gapsOf(answered map[peer.ID]bool) (missed gaps) {
 	all := l.cluster.Stores()
 	for _, id := range slices.Concat(all.Stationary, all.Portable) {
 		s := store{isPortable: l.cluster.Portable(id)}
-		if !answered[id] {
+		if !slices.Contains(reached, id) {
 			s.left = cmp.Or(turned[id], l.started)
 		}
 		stores = append(stores, s)
 	}
-	missed.add(gaps{before: lastWipeOut(stores)})
-	return missed
+	return lastWipeOut(stores)
 }
 
 // otherRegions returns a source in which one node answers for each other region.

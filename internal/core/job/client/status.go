@@ -34,6 +34,8 @@ type unknownJobError struct {
 	asked, answered int
 	offline         []string // the names of the members that could not be asked
 	cutOff          bool     // some of the nodes that should know the job are out of reach
+	// missingBefore is set if offline nodes may have all copies of a job that started before it.
+	missingBefore time.Time
 }
 
 // maxNamed bounds the nodes that an error names.
@@ -67,6 +69,12 @@ func MayReturn(err error) bool {
 	return errors.As(err, &unknown) && (IsInconclusive(err) || len(unknown.offline) > 0)
 }
 
+// MayBeHidden reports whether err is for an unknown job of which offline nodes may have all copies.
+func MayBeHidden(err error, created time.Time) bool {
+	unknown, isUnknown := errors.AsType[*unknownJobError](err)
+	return isUnknown && created.Before(unknown.missingBefore)
+}
+
 // IsInconclusive reports whether a job is unknown only because some nodes did not respond.
 func IsInconclusive(err error) bool {
 	var unknown *unknownJobError
@@ -89,9 +97,9 @@ func (c *Client) Status(ctx context.Context, job protocol.CID) (api.JobStatus, e
 	return c.describeWhole(ctx, s), nil
 }
 
-// describeWhole is like describe, and adds what only the job's manifest says.
+// describeWhole is like describe, and adds what only the job's manifest and its dependencies say.
 func (c *Client) describeWhole(ctx context.Context, s protocol.JobState) api.JobStatus {
-	st := c.describe(s)
+	st := c.describe(c.CheckBasis(ctx, s))
 	c.addFromManifest(ctx, s, &st)
 	return st
 }
@@ -100,7 +108,7 @@ func (c *Client) describeWhole(ctx context.Context, s protocol.JobState) api.Job
 // wait long for a manifest that is out of reach.
 func (c *Client) addFromManifest(ctx context.Context, s protocol.JobState, st *api.JobStatus) {
 	hasImage := slices.Contains(s.Require.Labels, protocol.LabelImages)
-	mayBeRetried := st.Commands && (hasFailures(st) || st.State == protocol.StateCancelled)
+	mayBeRetried := st.Commands && !st.IsWithheld() && (hasFailures(st) || st.State == protocol.StateCancelled)
 	if !hasImage && !mayBeRetried {
 		return
 	}
@@ -188,6 +196,7 @@ func (c *Client) lookup(ctx context.Context, job protocol.CID, coordinators []pe
 	if s == nil {
 		unknown := &unknownJobError{job: job, asked: len(asked), answered: answered, offline: c.offline()}
 		unknown.cutOff = c.isCutOff(ctx, job, coordinators)
+		unknown.missingBefore = c.lister.lastWipeOut(c.cluster.Alive())
 		return protocol.JobState{}, cmp.Or[error](ctx.Err(), unknown)
 	}
 	return *s, nil
@@ -203,13 +212,20 @@ func (c *Client) offline() (names []string) {
 	return names
 }
 
-// merge combines two views of a job, of which the first may be nil. The more advanced view wins,
-// except that only the acting coordinator knows its place and why nothing is running, and that either may know of a
-// removal.
+// merge combines two views of a job, of which the first may be nil. Neither's success replaces the other's.
 func merge(a, b *protocol.JobState) *protocol.JobState {
 	if a == nil {
 		return b
 	}
+	out := *moreAdvanced(a, b)
+	out.SetContest(joinContests(a, b))
+	out.Basis = slices.MaxFunc([][]protocol.Basis{a.Basis, b.Basis}, func(x, y []protocol.Basis) int { return len(x) - len(y) })
+	return &out
+}
+
+// moreAdvanced returns the later of two views of a job, except that only the acting coordinator knows its place and why
+// nothing is running, and that either may know of a removal.
+func moreAdvanced(a, b *protocol.JobState) *protocol.JobState {
 	if current := currentView(a, b); current != nil {
 		return current
 	}
@@ -331,6 +347,9 @@ func statusOf(s protocol.JobState) api.JobStatus {
 	}
 	if s.Errands && s.CommandsDone == 0 { // coordinators of earlier releases do not report it
 		out.CommandsDone = min(s.Done, s.Parts)
+	}
+	if s.Cause == protocol.CauseConflict {
+		out.Conflict = s.Contest.Successes
 	}
 	if out.Workers == nil {
 		out.Workers = map[peer.ID]int{}

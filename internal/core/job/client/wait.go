@@ -50,7 +50,7 @@ func (c *Client) Wait(ctx context.Context, job protocol.CID, report func(api.Job
 		if err := c.crowd.poll(ctx, func() error { return t.follow(ctx, showsProgress) }); err != nil {
 			return last, err
 		}
-		st := c.describe(t.State)
+		st := c.describe(c.CheckBasis(ctx, t.State))
 		if t.isCurrent {
 			c.rememberIfFinal(t.State)
 			c.addFromManifest(ctx, t.State, &st)
@@ -74,7 +74,7 @@ func (c *Client) Wait(ctx context.Context, job protocol.CID, report func(api.Job
 			}
 			delay := min(max(minPoll, time.Since(began)/10), maxPoll)
 			if final := c.longPoll(ctx, t, delay, patience); final != nil {
-				st = c.describe(*final)
+				st = c.describe(c.CheckBasis(ctx, *final))
 			}
 		}
 		if st.State.Ended() {

@@ -29,7 +29,7 @@ func (l *loop) amend(j *job, was *protocol.Fact) {
 	if outcome == nil {
 		return
 	}
-	// The other side of a partition may have won, whose result this node must now keep and replicate.
+	// The success of another side may count now. The results of the earlier one are kept too; see retention.Policy.Keep.
 	if kept, released := l.Ledgers.Released(id); released && !slices.Equal(kept.Joins, outcome.Joins) {
 		if err := l.Ledgers.Release(id, *outcome); err != nil {
 			l.Logger.Warn("failed to record the new result of a job", "job", id, "error", err)

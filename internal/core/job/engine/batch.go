@@ -26,7 +26,7 @@ func (e *Engine) Dependencies(ctx context.Context) (jobs []protocol.CID) {
 // ObserveDependency passes the state of a job to the jobs that wait for it. The state is nil if no
 // live node knows the job.
 func (e *Engine) ObserveDependency(ctx context.Context, job protocol.CID, st *protocol.JobState) {
-	hasEnded := st != nil && st.State.Ended()
+	hasEnded := st != nil && st.State.Ended() && st.Cause != protocol.CauseConflict
 	e.loop.Do(ctx, func(now time.Time) {
 		if hasEnded {
 			e.loop.parking.Ended(job)

@@ -4,8 +4,6 @@ import (
 	"context"
 	"crypto/rand"
 	"log/slog"
-	"maps"
-	"slices"
 	"time"
 
 	"github.com/meshnode/meshnode/internal/core/data/replica"
@@ -122,60 +120,6 @@ func (l *loop) confirm(now time.Time, j *job) protocol.CID {
 		return ""
 	}
 	return j.coordinator.Confirm(now)
-}
-
-// settle replicates the parts of a job's result with their receipts, and then declares the job final
-// (rules R2 and R5).
-func (l *loop) settle(e scheduler.Settle) {
-	j := l.jobs[e.Job]
-	if j == nil || j.settling {
-		return
-	}
-	j.settling = true
-	epoch := j.plan.Ledger.Epoch()
-	parts, receipts := j.plan.Results(e.Parts)
-	last, more := j.plan.Results(e.Last)
-	maps.Copy(receipts, more)
-	storing := l.Cluster.Storing()
-	if !j.yielded && len(storing) > 1 && j.plan.IsReadFirst(l.id) {
-		l.settleAfterReader(j, e, slices.Concat(parts, last))
-		return
-	}
-	s := scheduler.NewSettlement(e.Job, parts, last, j.plan.Manifest.Copies, l.Cluster.Alive(), storing)
-	s.RankLast(l.Cluster.HolderRanking())
-	s.TakeTurns(j.plan.Turns(e.Parts))
-	s.SetPartSize(j.plan.ResultSize() / int64(len(e.Parts)))
-	l.background(func(ctx context.Context) func(time.Time) {
-		err := l.Cluster.Wire.Drive(ctx, s, l.Replicas.Asker(replica.Placement{Job: e.Job, Receipts: receipts, Class: protocol.SpaceCopy}))
-		return func(now time.Time) {
-			j.settling = false
-			switch {
-			case err != nil || l.open.byID[e.Job] != j:
-			case s.Failed() != "":
-				l.Logger.Info("the result does not have enough copies yet", "job", e.Job, "why", s.Failed())
-				if s.Lost() {
-					l.checkResults(scheduler.Check{Job: e.Job, Task: e.Parts[0], Deps: e.Parts})
-					l.checkResults(scheduler.Check{Job: e.Job, Task: e.Last[0], Deps: e.Last})
-				}
-			case j.plan.Root() == e.Root && j.plan.Ledger.Epoch() == epoch: // otherwise another settlement follows
-				l.publish(now, j.plan.FinalFact(s.Copies()))
-			}
-		}
-	})
-}
-
-// settleAfterReader leaves the links to the command that reads a job's result, and then begins the settlement.
-func (l *loop) settleAfterReader(j *job, e scheduler.Settle, result []protocol.CID) {
-	j.yielded = true
-	l.background(func(ctx context.Context) func(time.Time) {
-		l.Replicas.Reads.AwaitEnd(ctx, result)
-		return func(time.Time) {
-			j.settling = false
-			if l.open.byID[e.Job] == j && j.plan.Root() == e.Root { // otherwise the coordinator asks again
-				l.settle(e)
-			}
-		}
-	})
 }
 
 // shed makes room for a job's tasks (rule R24).

@@ -60,6 +60,7 @@ func (e *Engine) register(w *rpc.Wire) {
 		return &protocol.PlainAnswer{Answerer: e.Replicas.Room()}, err
 	})
 	rpc.Handle(w, protocol.HandJobsCall, e.acceptJobs)
+	rpc.Handle(w, protocol.ProposeCall, e.answerProposal)
 	rpc.Handle(w, protocol.RunsCall, e.runs)
 	rpc.Handle(w, protocol.ExplainCall, e.explain)
 	rpc.Handle(w, protocol.CancelCall, e.cancel)
@@ -110,7 +111,8 @@ func (e *Engine) explain(ctx context.Context, _ peer.ID, q *protocol.Explain) (*
 	return a, nil
 }
 
-// cancel records and forwards a fact that cancels, stops or removes a job, or withdraws one of its tasks.
+// cancel records and forwards a fact that cancels, stops or removes a job, withdraws one of its tasks, or chooses
+// its result.
 func (e *Engine) cancel(ctx context.Context, _ peer.ID, q *protocol.Cancel) (*protocol.CancelAnswer, error) {
 	b, err := e.verify.Open(ctx, &protocol.Done{Job: q.Job, Facts: []protocol.Signed{q.Fact}})
 	if err != nil {
@@ -127,7 +129,7 @@ func (e *Engine) cancel(ctx context.Context, _ peer.ID, q *protocol.Cancel) (*pr
 		// A full disk refuses the record of a removal until the removal has freed some space.
 		durable := fact.Run != nil && len(j.unwritten) == 0 || e.loop.writer.durable(j, fact.Kind)
 		if !durable && fact.Kind != protocol.Removed {
-			err = errNotWritten("the cancellation", q.Job)
+			err = errNotWritten("the request", q.Job)
 		}
 	})
 	if !known {
@@ -135,6 +137,9 @@ func (e *Engine) cancel(ctx context.Context, _ peer.ID, q *protocol.Cancel) (*pr
 	}
 	if err == nil && fact.Kind == protocol.Removed {
 		err = e.endLeases(ctx, fact)
+	}
+	if err == nil && fact.Kind == protocol.Resolved {
+		_ = e.adoptChoice(ctx, q.Job) // followChoice tries again
 	}
 	return &protocol.CancelAnswer{Known: known}, err
 }

@@ -50,7 +50,8 @@ type job struct {
 	exitLogs  []func()         // see keepLog
 	preparing preparing.Reports
 
-	unflushedFinals int // see flushFinal
+	unflushedFinals int  // see flushFinal
+	isAdopting      bool // see followChoice
 
 	// unbegun is the commit that this node has signed for a round that has not succeeded yet, or nil.
 	unbegun *ledger.Fact
@@ -149,6 +150,9 @@ func (l *loop) newJob(now time.Time, id protocol.CID, m *protocol.Manifest) *job
 	l.clock.SetOwn(l.Cluster.Clock.Error()) // a job may be loaded before the first tick
 	j.coordinator.SetClock(l.clock)
 	j.coordinator.SetTakeovers(&l.takeovers)
+	if l.Cluster.IsLocal(j.home) {
+		j.coordinator.SetReach(l.members.reach)
+	}
 	j.coordinator.Parking().SetVouched(l.parking.LastVouched)
 	l.jobs[id] = j
 	l.open.add(j)
@@ -351,6 +355,7 @@ func (l *loop) merge(now time.Time, j *job, b ledger.Batch, fromDisk bool) {
 		l.tickJob(now, j)
 	} else if j.ended && hasGrown {
 		l.uphold(now, j)
+		l.followChoice(j)
 		if was != nil {
 			l.amend(j, was)
 		}

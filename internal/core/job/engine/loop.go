@@ -87,7 +87,7 @@ func newLoop(d *deps) (*loop, error) {
 	l.clocks = &clockSync{clock: l.clock, loop: l.Queue, cluster: d.Cluster, group: d.Group, logger: d.Logger}
 	l.worker.IsForeign = d.Cluster.IsRemote
 	l.loans = loans{loop: l, workers: map[peer.ID]*borrowed{}}
-	l.members = memberView{deps: d, open: &l.open}
+	l.members = memberView{deps: d, open: &l.open, reach: scheduler.NewReach(l.awake)}
 	l.dispatcher = dispatcher{deps: d, loop: l}
 	l.heartbeater = heartbeater{deps: d, loop: l}
 	l.writer = ledgerWriter{deps: d}
@@ -214,6 +214,7 @@ func (l *loop) now() time.Time {
 		l.open.version++
 		l.worker.Woke(now, slept)
 		l.parking.wake(now)
+		l.members.wake(now)
 		for j := range l.open.all() {
 			l.perform(now, j.coordinator.Woke(now))
 		}

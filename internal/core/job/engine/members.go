@@ -7,6 +7,7 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/meshnode/meshnode/internal/base/lifetime"
 	"github.com/meshnode/meshnode/scheduler"
 )
 
@@ -25,22 +26,35 @@ type memberView struct {
 	restarts  map[peer.ID]scheduler.Restart
 	refreshed time.Time
 	wasRemote map[string][]scheduler.Node // remote as of that time
+	changed   <-chan struct{}             // closed when the members have changed since then
+	reach     *scheduler.Reach            // of nodes and missing
 }
 
 // refresh takes a new snapshot, which includes the borrowed workers. It reports whether more than loads have changed.
 func (v *memberView) refresh(now time.Time, borrowed []scheduler.Node) (changed bool) {
 	was := *v
 	v.refreshed = now
+	v.changed = v.Cluster.Changed()
 	v.nodes = append(v.Cluster.Nodes(), borrowed...)
 	v.absent = v.Cluster.Absent()
 	v.missing = v.Cluster.Missing()
 	v.restarts = v.Cluster.Restarts() // last, because a node announces its restart before it leaves
+	v.reach.Update(now, v.nodes, v.missing)
 	v.refreshRemote()
 	v.wasRemote = v.remote
 
 	same := scheduler.SameStanding
 	sameRegion := same(was.nodes, v.nodes) && same(was.absent, v.absent) && same(was.missing, v.missing)
 	return !sameRegion || !maps.Equal(was.restarts, v.restarts) || !maps.EqualFunc(was.wasRemote, v.remote, same)
+}
+
+// isOutdated reports whether the members have changed since the snapshot.
+func (v *memberView) isOutdated() bool { return lifetime.IsClosed(v.changed) }
+
+// wake records that the machine was suspended.
+func (v *memberView) wake(now time.Time) {
+	v.reach.Woke(now)
+	v.refreshed = time.Time{}
 }
 
 // refreshRemote updates the members of the other regions whose jobs have tasks here.

@@ -333,7 +333,7 @@ func (e *Engine) Results(ctx context.Context) (roots []protocol.CID) {
 	})
 
 	for _, id := range jobs {
-		if s := e.Summary(ctx, id); s != nil && s.End == protocol.Final && !s.Removed() {
+		if s := e.Summary(ctx, id); s != nil && s.State.State == protocol.StateFinal && !s.Removed() {
 			roots = append(roots, s.State.Root)
 		}
 	}

@@ -22,5 +22,8 @@ type Summary struct {
 // Removed reports whether the job was removed. The summary may be nil.
 func (s *Summary) Removed() bool { return s != nil && s.State.Removal != nil }
 
+// IsContested reports whether the job has had successes with different outputs. The summary may be nil.
+func (s *Summary) IsContested() bool { return s != nil && !s.State.Contest.IsZero() }
+
 // IsWhole reports whether the job's ledger on this node describes how it ended. The summary may be nil.
 func (s *Summary) IsWhole() bool { return s != nil && (s.End != protocol.Final || s.Outcome != nil) }

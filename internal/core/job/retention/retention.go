@@ -259,7 +259,7 @@ func (p *Policy) Keep(ctx context.Context, job protocol.CID, kept *storage.Kept)
 	keepsRuns := m != nil && m.Traits().Retention == protocol.KeepLatest
 	keepsResults := outcome.Memoized || awaitsRetry || keepsRuns
 	if released && !keepsResults {
-		kept.Roots = append(kept.Roots, rivalResults(m, records, outcome)...)
+		kept.Roots = append(kept.Roots, rivalResults(m, records, summary, outcome)...)
 		return err
 	}
 	firstStage := 0
@@ -276,9 +276,9 @@ func (p *Policy) Keep(ctx context.Context, job protocol.CID, kept *storage.Kept)
 }
 
 // rivalResults returns the results of the runs that have lost against those in a job's outcome. Users can still
-// fetch their files.
-func rivalResults(m *protocol.Manifest, records ledger.Batch, outcome ledger.Outcome) (results []protocol.CID) {
-	if m == nil || !m.Merges() || len(outcome.Parts) == 0 {
+// fetch their files, and all successes of a job that has had several.
+func rivalResults(m *protocol.Manifest, records ledger.Batch, s *ledger.Summary, outcome ledger.Outcome) (results []protocol.CID) {
+	if m == nil || !m.Merges() && !s.IsContested() || len(outcome.Parts) == 0 {
 		return nil
 	}
 	counts := make(map[protocol.CID]bool, len(outcome.Parts))
@@ -286,7 +286,9 @@ func rivalResults(m *protocol.Manifest, records ledger.Batch, outcome ledger.Out
 		counts[part] = true
 	}
 	for _, r := range records.Receipts {
-		if r.Body.Task.Stage == m.DataStage() && !counts[r.Body.Result] {
+		stage := r.Body.Task.Stage
+		isWanted := stage == m.DataStage() || stage > m.DataStage() && s.IsContested()
+		if isWanted && !counts[r.Body.Result] {
 			results = append(results, r.Body.Result)
 		}
 	}
@@ -337,7 +339,7 @@ func (p *Policy) release(ctx context.Context, job protocol.CID) (decided bool) {
 	if keepsNothing := s.Removed() || isFreed(s); keepsNothing {
 		return true
 	}
-	if s == nil || m == nil || awaitsReopening(m, s, p.Cluster.Clock.Now()) {
+	if s == nil || m == nil || s.State.Cause == protocol.CauseConflict || awaitsReopening(m, s, p.Cluster.Clock.Now()) {
 		return false
 	}
 	for _, outcome := range p.outcomes(ctx, s) {

@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/core/data/content"
 	"github.com/meshnode/meshnode/internal/core/job/client"
 	"github.com/meshnode/meshnode/protocol"
@@ -137,6 +138,9 @@ func (s *Service) adopt(ctx context.Context, e *protocol.Entry, replaced protoco
 		return id, s.repeatCommit(ctx, m, recorded.Manifest)
 	}
 
+	if client.MayBeHidden(err, m.Created) { // it may have finished, and a second commit would run it again
+		return "", cause.Mark(err, api.ErrUnreachable)
+	}
 	mayExist := client.MayReturn(err)
 	if mayStart { // a second commit is harmless
 		_, err = s.deliver(ctx, m, recorded.Manifest)

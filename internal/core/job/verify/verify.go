@@ -212,7 +212,7 @@ func (v Verifier) AllowsFact(m *protocol.Manifest, f *protocol.Fact, wasAccepted
 // ByUser reports whether a fact is a user's request, whose signer must pass MayCancel.
 func ByUser(f *protocol.Fact) bool {
 	switch f.Kind {
-	case protocol.Cancelled, protocol.Stopped, protocol.Removed:
+	case protocol.Cancelled, protocol.Stopped, protocol.Removed, protocol.Resolved:
 		return true
 	}
 	return f.Run.IsWithdrawal()

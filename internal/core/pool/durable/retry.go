@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/core/job/client"
 	"github.com/meshnode/meshnode/internal/core/job/jobquery"
 	"github.com/meshnode/meshnode/internal/core/pool/mapfunc"
 	"github.com/meshnode/meshnode/protocol"
@@ -36,6 +37,8 @@ func (s *Service) Retry(ctx context.Context, j *Job, name string) (out api.Retri
 	switch {
 	case err != nil:
 		return out, err
+	case st.Cause == protocol.CauseConflict:
+		return out, client.CheckNoConflict(st)
 	case !st.State.Ended():
 		return out, fmt.Errorf("%w: only a job that has ended can be retried", api.ErrNotFinished)
 	case st.State == protocol.StateFinal && st.Unwell == 0:

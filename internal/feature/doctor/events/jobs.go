@@ -58,7 +58,7 @@ func (m *jobMark) isNewEnd(st *protocol.JobState) bool {
 	case m.Root.Defined() && st.Root == m.Root && st.Epoch == m.Epoch: // a node that lacks receipts counts too few failures
 		return m.End == api.EventJobSucceeded && end == api.EventJobFailed
 	case m.End == api.EventJobSucceeded:
-		return false
+		return st.Cause == protocol.CauseConflict
 	case m.End == api.EventJobCancelled:
 		return st.State == protocol.StateFinal
 	}

@@ -114,6 +114,9 @@ var (
 	// TakeOver lets this node run a job that waits for absent nodes. It fails with
 	// `job_ended` or `bad_input`.
 	TakeOver = action[protocol.CID]("POST /v1/jobs/{cid}/takeover")
+	// Choose settles a conflict in favor of the result `?root=`, which is one of the job's [`conflict`](json.md#job). It
+	// fails with `not_submitter` or `bad_input`.
+	Choose = action[Choice]("POST /v1/jobs/{cid}/choose")
 	// RemoveJob deletes a job that has ended, and returns `{"job", "name", "unconfirmed"}` as in
 	// `job rm`. It fails with `not_finished` or `not_submitter`.
 	RemoveJob = call[protocol.CID, api.RemovedJob]("POST /v1/jobs/{cid}/remove")
@@ -145,6 +148,11 @@ type (
 	Task struct {
 		Job  protocol.CID `url:"cid"`
 		Name string       `url:"task"`
+	}
+	// Choice names one of a job's results.
+	Choice struct {
+		Job  protocol.CID `url:"cid"`
+		Root protocol.CID `url:"root"`
 	}
 	// RetryRequest describes a retry of a job. Its paths must be absolute.
 	RetryRequest struct {

@@ -182,7 +182,7 @@ function facts(v, names) {
     ['longest task', j.run_time_ns && span(j.run_time_ns / 1e6)], ['peak memory', j.peak_memory && bytes(j.peak_memory)], ['CPU time', j.cpu_time_ns && span(j.cpu_time_ns / 1e6)],
     ['result', j.root], ['copies', j.copies && String(j.copies)], ['coordinators', j.stewards.map((s) => names.short(s)).join(', ')],
     ['distrusted', j.distrusted && j.distrusted.map((s) => names.short(s)).join(', ')],
-    ['ambiguous', j.ambiguous && 'a task gave different results in different runs; the lowest one is used'],
+    ['ambiguous', j.ambiguous && !j.conflict && 'a task gave different results in different runs; the lowest one is used'],
   ];
   return h('section', { key: 'facts', 'aria-labelledby': 'facts' }, h('h2', { id: 'facts' }, 'Details'),
     h('dl', { class: 'facts' }, rows.filter((r) => r[1]).map(([k, t]) => [h('dt', null, k), h('dd', null, name(t))])));
