@@ -198,7 +198,7 @@ func TestSmallerSideWaits(t *testing.T) {
 	for _, sides := range [][2][]int{{{0}, {1}}, {{0}, {1, 2}}, {{0, 1}, {2, 3}}, {{0, 1}, {2, 3, 4}}} {
 		t.Run(fmt.Sprint(sides), func(t *testing.T) {
 			var shell virtualShell
-			cfg := shell.install(testnet.Config{Nodes: len(sides[0]) + len(sides[1])})
+			cfg := shell.install(testnet.Config{Nodes: len(sides[0]) + len(sides[1]), Brisk: true})
 			simulate(t, cfg, func(t *testing.T, net *testnet.Net) {
 				job := submitLater(t, net.Node(0), scriptJob(t, shellCommand("work", time.Second)))
 				time.Sleep(time.Second)

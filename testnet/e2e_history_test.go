@@ -19,7 +19,7 @@ import (
 	"github.com/meshnode/meshnode/internal/base/fanout"
 	"github.com/meshnode/meshnode/internal/base/lifetime"
 	"github.com/meshnode/meshnode/internal/base/tuning"
-	"github.com/meshnode/meshnode/internal/testkit/history"
+	checker "github.com/meshnode/meshnode/internal/testkit/history"
 	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/node/call"
 	"github.com/meshnode/meshnode/protocol"
@@ -39,11 +39,12 @@ type trial struct {
 	rng  *mathrand.Rand
 	draw *call.Func[int, string]
 
-	history history.History
+	history checker.History
 	jobs    []protocol.CID
 	files   []string
 	unread  []protocol.CID // the jobs of which no client has had a result
 	scripts int
+	asleep  []int // the suspended nodes, which answer no client
 }
 
 func randomShell(ctx context.Context, _ int, command string, stdout io.Writer) int {
@@ -64,7 +65,7 @@ func TestNothingContradictsAnAnswer(t *testing.T) {
 				lifetime.Sleep(ctx, time.Duration(millis)*time.Millisecond)
 				return rand.Text(), ctx.Err()
 			})
-			cfg := testnet.Config{Nodes: nodes, Slots: 8, Funcs: call.Funcs(tr.draw), AllowExec: true, Shell: randomShell}
+			cfg := testnet.Config{Nodes: nodes, Slots: 8, Funcs: call.Funcs(tr.draw), AllowExec: true, Shell: randomShell, Brisk: true}
 			tuning.Of(&cfg).LosesUnflushed = true
 			simulate(t, cfg, func(t *testing.T, net *testnet.Net) {
 				tr.t, tr.net = t, net
@@ -143,6 +144,7 @@ func clientOn(node int) string { return fmt.Sprint("the client on node ", node) 
 func (tr *trial) disturb(onlyStops bool) (undo func()) {
 	net, order := tr.net, tr.rng.Perm(tr.net.Len())
 	i, kind := order[0], tr.rng.IntN(6)
+	tr.t.Logf("%s: the nodes %v are running, and the fault is %d for %v", time.Now().Format(time.TimeOnly), net.Alive(), kind, order)
 	switch {
 	case !slices.Contains(net.Alive(), i):
 		tr.start(i)
@@ -164,7 +166,11 @@ func (tr *trial) disturb(onlyStops bool) (undo func()) {
 		}
 	case kind == 4:
 		net.Suspend(i)
-		return func() { net.Resume(i) }
+		tr.asleep = []int{i}
+		return func() {
+			tr.asleep = nil
+			net.Resume(i)
+		}
 	default:
 		cut := 1 + tr.rng.IntN(len(order)-1)
 		net.Partition(order[:cut], order[cut:])
@@ -183,7 +189,7 @@ func (tr *trial) start(i int) {
 func (tr *trial) readFinished() {
 	wasRead := make([]bool, len(tr.unread))
 	fanout.Each(len(tr.unread), tr.unread, func(at int, job protocol.CID) {
-		for _, i := range tr.net.Alive() {
+		for _, i := range without(tr.net, tr.asleep...) {
 			ctx, cancel := context.WithTimeout(tr.t.Context(), 200*time.Millisecond)
 			if st, err := tr.net.Node(i).Wait(ctx, job, nil); err == nil && tr.record(ctx, i, st) == nil {
 				wasRead[at] = true

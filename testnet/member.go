@@ -19,6 +19,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/internal/base/tuning"
+	"github.com/meshnode/meshnode/internal/core"
 	"github.com/meshnode/meshnode/internal/core/net/simnet"
 	"github.com/meshnode/meshnode/node"
 )
@@ -62,6 +63,9 @@ func (t *Net) start(ctx context.Context, i int, token string) error {
 
 // launch is like start, but the caller must hold m.lifecycle.
 func (t *Net) launch(ctx context.Context, m *member, token string) error {
+	if tuning.Of(&t.cfg.limits).LosesUnflushed && m.metaFS == nil {
+		m.metaFS = newCrashableFS(filepath.Join(m.dir, core.StoreDir))
+	}
 	n, err := node.New(t.nodeConfig(m, token))
 	if err != nil {
 		return fmt.Errorf("starting node %d: %w", m.num, err)
@@ -118,14 +122,24 @@ func (t *Net) nodeConfig(m *member, token string) node.Config {
 			return t.cfg.Shell(ctx, m.num, command, stdout)
 		}
 	}
-	if tuning.Of(&t.cfg.limits).LosesUnflushed {
-		m.metaFS = cmp.Or(m.metaFS, vfs.NewCrashableMem())
+	if m.metaFS != nil {
 		cfg.Faults.MetaFS = m.metaFS
 	}
 	if t.cfg.Logger != nil {
 		cfg.Logger = t.cfg.Logger(m.num)
 	}
 	return cfg
+}
+
+// newCrashableFS returns a file system in memory, on which only a directory and its parents are flushed.
+func newCrashableFS(dir string) *vfs.MemFS {
+	disk := vfs.NewCrashableMem()
+	_ = disk.MkdirAll(dir, 0o700) // nothing fails in memory
+	for ; dir != filepath.Dir(dir); dir = filepath.Dir(dir) {
+		parent, _ := disk.OpenDir(filepath.Dir(dir))
+		_ = parent.Sync()
+	}
+	return disk
 }
 
 // SetFuncs gives node i other functions from its next Restart on, as a deploy of another build would.
