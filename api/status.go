@@ -37,6 +37,9 @@ type Status struct {
 	// 0 unless most of its peers disagree with that clock.
 	ClockOffset float64 `json:"clock_offset"`
 
+	// Behind is nil unless the node may lack changes to the tree.
+	Behind *Behind `json:"behind,omitempty"`
+
 	// Twin is another running node with this one's identity, as after its directory was copied. It is
 	// normally nil.
 	Twin *Twin `json:"twin"`
@@ -107,4 +110,11 @@ type Reachability struct {
 type Traffic struct {
 	ReceivedBytes int64 `json:"received_bytes"`
 	SentBytes     int64 `json:"sent_bytes"`
+}
+
+// Behind describes a stationary node that has not reached a majority of the stationary storing nodes since it started.
+type Behind struct {
+	Offline []string `json:"offline"` // the names of the others
+	// HeldUntil is when the node serves the tree without them. It is zero after that.
+	HeldUntil time.Time `json:"held_until,omitzero"`
 }

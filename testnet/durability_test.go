@@ -4,9 +4,11 @@ package testnet_test
 
 import (
 	"bytes"
+	"errors"
 	"strings"
 	"testing"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/testnet"
 )
@@ -46,18 +48,29 @@ func TestLastCopiesAreReplicated(t *testing.T) {
 	}
 }
 
-// TestOneNodeWithoutRoom fills one of two nodes. An added file gets one copy fewer, and a job
-// completes correctly on the other node even if tasks fail on the full one.
+// TestOneNodeWithoutRoom fills one of two nodes. A file or a job that would get one copy is refused unless it asks
+// for one. Such a job completes correctly on the other node even if tasks fail on the full one.
 func TestOneNodeWithoutRoom(t *testing.T) {
 	t.Parallel()
 	net, ctx := start(t, testnet.Config{Nodes: 2, Funcs: map[string]node.Func{"copy": copyFunc}, Quotas: map[int]int64{1: 1}})
 	path, _ := largeFile(t, 2)
-	added, err := net.Node(0).Add(ctx, path, nil)
-	if err != nil || added.Copies != 1 {
-		t.Fatalf("added %+v, %v", added, err)
+	if added, err := net.Node(0).Add(ctx, path, nil); !errors.Is(err, api.ErrDiskFull) {
+		t.Errorf("added %+v, %v", added, err)
 	}
+	if info, err := net.Node(0).Tree().Write(ctx, node.FileInfo{Path: "/piped"}, strings.NewReader("data")); !errors.Is(err, api.ErrDiskFull) {
+		t.Errorf("wrote %+v, %v", info, err)
+	}
+	if _, err := net.Node(0).Tree().Write(ctx, node.FileInfo{Path: "/piped", Copies: 1}, strings.NewReader("data")); err != nil {
+		t.Errorf("with one copy: %v", err)
+	}
+
 	input, want, split := numbers(t, 20)
-	job, err := net.Node(0).Submit(ctx, node.JobSpec{Map: function("copy"), Inputs: []string{input}, Split: split}, nil)
+	spec := node.JobSpec{Map: function("copy"), Inputs: []string{input}, Split: split}
+	if _, err := net.Node(0).Submit(ctx, spec, nil); err == nil || !strings.Contains(err.Error(), "only one node has room") {
+		t.Errorf("a job has the error %v", err)
+	}
+	spec.Copies = 1
+	job, err := net.Node(0).Submit(ctx, spec, nil)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -288,9 +288,10 @@ func TestRanksOutliveVerdict(t *testing.T) {
 	healthyRuns := func() []shellRun {
 		return slices.DeleteFunc(shell.runs("rank"), func(r shellRun) bool { return slices.Contains(failing, r.node) })
 	}
-	eventually(t, "the healthy ranks run", func() bool { return len(healthyRuns()) == len(healthy) })
+	const afterHold = protocol.Grace + time.Minute // one of two equal halves waits for the other
+	within(t, afterHold, "the healthy ranks run", func() bool { return len(healthyRuns()) == len(healthy) })
 	awaitWaiters := watchForFailure(t, net.Node(healthy[0]), job)
-	eventually(t, "the other attempt has ended the job", func() bool {
+	within(t, afterHold, "the other attempt has ended the job", func() bool {
 		st, err := net.Node(failing[0]).JobStatus(ctx, job)
 		return err == nil && st.State.Ended() && hasFailure(st)
 	})

@@ -62,8 +62,8 @@ func (p *process) fill() (free func()) {
 	}
 }
 
-// TestFullDisks fills the disks of two of three nodes. The third keeps working and reports the
-// number of copies.
+// TestFullDisks fills the disks of two of three nodes. The third keeps working, but stores
+// a single copy only on request.
 func TestFullDisks(t *testing.T) {
 	m := newMachine(t)
 	m.smallDisk("b", "100m")
@@ -79,12 +79,11 @@ func TestFullDisks(t *testing.T) {
 		if err := os.WriteFile(file, []byte(strings.Repeat(text+"\n", 50_000)), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		out, errout, status := a.run("add", file)
-		if status != 0 || !strings.Contains(errout, "1 copy instead of 3") {
-			t.Fatalf("with two full disks of three, add exited with %d: %s%s", status, out, errout)
-		}
-		if out, errout, status := a.run("fs", "put", file, "/"+text); status != 0 || !strings.Contains(errout, "1 copy instead of 3") {
-			t.Fatalf("with two full disks of three, fs put exited with %d: %s%s", status, out, errout)
+		for _, args := range [][]string{{"add", file}, {"fs", "put", file, "/" + text}} {
+			if out, errout, status := a.run(args...); status != 1 || !strings.Contains(errout, "--copies 1") {
+				t.Fatalf("with two full disks of three, %v exited with %d: %s%s", args, status, out, errout)
+			}
+			a.must(append(args, "--copies", "1")...)
 		}
 	}
 	if out := b.must("status"); !strings.Contains(out, "disk is full") {
@@ -97,7 +96,7 @@ func TestFullDisks(t *testing.T) {
 		}
 		return strings.Contains(errout, "job rm JOB, and then gc --all; or run the command on a node with room: a (")
 	})
-	if out := b.must("fs", "ls", "-l", "/"); strings.Count(out, "1 of 3") != 5 {
+	if out := b.must("fs", "ls", "-l", "/"); strings.Count(out, "first")+strings.Count(out, "fifth") != 2 {
 		t.Errorf("another node lists\n%s", out)
 	}
 	if got := a.must("run", "--map", "exec:cat", "--reduce", "exec:uniq -c", "--in", file); !strings.Contains(got, "50000 fifth") {

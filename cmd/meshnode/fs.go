@@ -16,6 +16,7 @@ import (
 	"github.com/meshnode/meshnode/internal/cli/args/pathcheck"
 	"github.com/meshnode/meshnode/internal/cli/args/resolve"
 	"github.com/meshnode/meshnode/internal/cli/treeops"
+	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/internal/server/localapi/route"
 	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/protocol"
@@ -45,9 +46,14 @@ meshnode fs get /data/logs copy`,
 	})
 }
 
-// onTree simplifies the path errors of a command that works on the shared tree.
+// onTree simplifies the path errors of a command that works on the shared tree, and says if that may be behind.
 func onTree(run func(*invocation) error) func(*invocation) error {
-	return func(x *invocation) error { return pathcheck.Simplify(run(x)) }
+	return func(x *invocation) error {
+		if st, _ := x.node.Status(x.ctx); st.Behind != nil { // the command itself reports a node that does not answer
+			fmt.Fprintln(x.stderr, "meshnode: note: "+render.Behind(st.Behind))
+		}
+		return pathcheck.Simplify(run(x))
+	}
 }
 
 // forEachSource calls do with each source in args and its destination. The last argument is the

@@ -115,6 +115,9 @@ func statusRows(st node.Status) [][]string {
 		rows.Add("copying",
 			fmt.Sprintf("%s (%s) written here, still being replicated", quantity.Count(c.Files, "file"), quantity.FormatBytes(c.Bytes)))
 	}
+	if st.Behind != nil {
+		rows.Add("tree", render.Behind(st.Behind))
+	}
 	if st.Full != "" {
 		rows.Add("disk", st.Full+"; until then this node accepts no work or copies")
 	}

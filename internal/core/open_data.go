@@ -24,6 +24,7 @@ import (
 	"github.com/meshnode/meshnode/internal/core/job/ledger"
 	"github.com/meshnode/meshnode/internal/core/job/pause"
 	"github.com/meshnode/meshnode/internal/core/job/retention"
+	"github.com/meshnode/meshnode/internal/core/net/cluster"
 	"github.com/meshnode/meshnode/internal/core/net/mesh/datadir"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/scheduler"
@@ -35,6 +36,7 @@ func (n *Node) openStore() error {
 	if err != nil {
 		return err
 	}
+	n.isRestored = wasBackup
 	if wasBackup {
 		n.Config.Logger.Warn("this directory was a backup; the restored node runs nothing until meshnode resume, "+
 			"and the original must stay stopped", "dir", n.Config.Dir)
@@ -74,11 +76,13 @@ func (n *Node) openData() (err error) {
 	if n.Config.Majority {
 		fixed = n.Cluster.AllStoring
 	}
+	n.news = cluster.NewNews(n.Cluster, n.Config.scale(protocol.Grace))
 	n.Entries, err = entries.New(entries.Config{
 		ID: n.Mesh.ID(), Boot: n.Mesh.Boot(), Mesh: n.Mesh, Region: n.Mesh, Wire: n.Wire, Store: n.Store.Entries(), Logger: log,
 		Live: n.Cluster.Storing, Fixed: fixed, Clock: n.Clock.Now, Over: n.Group.Err, MayWrite: n.mayWrite, Refused: n.Refused.Refuse,
 		Portables: n.Cluster.HolderRanking, Skipped: n.Cluster.WarnSkipped,
 		Stored: n.entryStored, HandedOver: func(e *protocol.Entry) { n.Content.HandedOver(e) },
+		AwaitNews: n.news.Await, Restored: n.isRestored, WithheldFile: n.Config.Path(WithheldFile),
 	})
 	if err != nil {
 		return err

@@ -56,6 +56,7 @@ const (
 	RegistersDir = "registers"
 	SecretsFile  = "secrets.age"
 	UsageDir     = "usage"
+	WithheldFile = "withheld-names"
 
 	crashDir = "crash"
 )
@@ -70,6 +71,9 @@ const (
 
 // services are the parts of a node, in the order in which openServices creates them.
 type services struct {
+	isRestored bool // the directory was a backup
+	news       *cluster.News
+
 	Store   *storage.Store
 	Ledgers *ledger.Store
 
@@ -145,7 +149,7 @@ func (n *Node) startServices() error {
 	for _, run := range []func(context.Context){
 		n.Engine.Run, n.Entries.Run, n.Repair.Run, n.Collector.Run, n.Checker.Run, n.Pause.Run,
 		n.Submit.EarlyJobs.Resume, n.Batch.Run, n.control.Run, n.Checkpoints.Run, n.jobKeys.Run,
-		n.Registers.Run, n.Cluster.BeginRanking, n.Meter.Meter.Run, n.Meter.Run, n.advertise,
+		n.Registers.Run, n.Cluster.BeginRanking, n.news.Run, n.Meter.Meter.Run, n.Meter.Run, n.advertise,
 	} {
 		n.Group.Run(run)
 	}

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/meshnode/meshnode/internal/base/tuning"
+	"github.com/meshnode/meshnode/internal/testkit/history"
 	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/node/call"
 	"github.com/meshnode/meshnode/protocol"
@@ -30,11 +31,11 @@ type lottery struct {
 	runs atomic.Int64
 
 	jobs []string
-	told map[string]string
+	told history.History
 }
 
 func playLottery(t *testing.T, nodes int, play func(*lottery)) {
-	l := &lottery{told: map[string]string{}}
+	l := &lottery{}
 	l.draw = call.Define("draw@1", func(context.Context, int) (string, error) {
 		l.runs.Add(1)
 		return rand.Text(), nil
@@ -46,6 +47,9 @@ func playLottery(t *testing.T, nodes int, play func(*lottery)) {
 		defer cancel()
 		l.t, l.ctx, l.net = t, ctx, net
 		play(l)
+		if err := l.told.Check(); err != nil {
+			t.Error(err)
+		}
 	})
 }
 
@@ -71,21 +75,15 @@ func (l *lottery) start(nodes ...int) {
 	}
 }
 
-// collect waits for some calls on a node, and checks that no value contradicts an earlier answer.
+// collect waits for some calls on a node, and records their values.
 func (l *lottery) collect(on int, jobs []string) {
 	l.t.Helper()
 	for _, id := range jobs {
-		l.check(on, id, must(l.draw.Job(l.net.Node(on), id).Wait(l.ctx))(l.t))
+		l.record(on, id, must(l.draw.Job(l.net.Node(on), id).Wait(l.ctx))(l.t))
 	}
 }
 
-func (l *lottery) check(on int, id, value string) {
-	l.t.Helper()
-	if earlier, wasTold := l.told[id]; wasTold && value != earlier {
-		l.t.Errorf("call %s had the value %s, and has %s on node %d", id, earlier, value, on)
-	}
-	l.told[id] = value
-}
+func (l *lottery) record(on int, id, value string) { l.told.Told(id, fmt.Sprint("node ", on), value) }
 
 // checkHeld checks that nothing runs for longer than any other hold lasts, and that a node says why.
 func (l *lottery) checkHeld(on int) {
@@ -219,7 +217,7 @@ func (l *lottery) readFinished() {
 		for _, id := range l.jobs {
 			ctx, cancel := context.WithTimeout(l.ctx, 100*time.Millisecond)
 			if value, err := l.draw.Job(l.net.Node(i), id).Wait(ctx); err == nil {
-				l.check(i, id, value)
+				l.record(i, id, value)
 			}
 			cancel()
 		}

@@ -27,7 +27,7 @@ const (
 // isState reports whether a node needs an entry of its directory, besides its store. Such an entry may be a link to
 // another disk, and is copied by its content.
 func isState(name string) bool {
-	state := []string{"config.yaml", "name", "ipfs.key", core.MeshDir, core.SecretsFile, core.RegistersDir, core.UsageDir}
+	state := []string{"config.yaml", "name", "ipfs.key", core.MeshDir, core.SecretsFile, core.RegistersDir, core.UsageDir, core.WithheldFile}
 	return slices.Contains(state, name)
 }
 

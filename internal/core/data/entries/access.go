@@ -62,6 +62,9 @@ func (e *Entries) write(ctx context.Context, name protocol.EntryName, change sch
 }
 
 func (e *Entries) access(ctx context.Context, name protocol.EntryName, change scheduler.Change, evidence bool) (entry *protocol.Entry, err error) {
+	if err := e.awaitNews(ctx, name.Space); err != nil {
+		return nil, err
+	}
 	select {
 	case e.client.batcher.accesses <- struct{}{}:
 		defer func() { <-e.client.batcher.accesses }()
@@ -73,6 +76,13 @@ func (e *Entries) access(ctx context.Context, name protocol.EntryName, change sc
 		return err
 	})
 	return entry, err
+}
+
+func (e *Entries) awaitNews(ctx context.Context, space protocol.Space) error {
+	if space != protocol.SpaceFiles || e.cfg.AwaitNews == nil {
+		return nil
+	}
+	return e.cfg.AwaitNews(ctx)
 }
 
 // retry repeats an operation for a while if it fails with scheduler.ErrNotReached, which means that

@@ -50,7 +50,7 @@ type Region interface {
 	NameOf(p peer.ID) string
 }
 
-// Config holds the dependencies of Entries. Every field but Fixed is required.
+// Config holds the dependencies of Entries. Every field is required, unless it says otherwise.
 type Config struct {
 	ID     peer.ID // this node
 	Boot   uint64  // identifies this run of the node
@@ -80,6 +80,11 @@ type Config struct {
 	Stored func(previous, record *protocol.Entry)
 	// HandedOver is called before a live entry is dropped because other nodes keep it now.
 	HandedOver func(*protocol.Entry)
+	// AwaitNews, if set, precedes each use of the tree; see cluster.News.
+	AwaitNews func(context.Context) error
+	// Restored means that the store has just come from a backup. WithheldFile must then be set; see withheld.go.
+	Restored     bool
+	WithheldFile string
 }
 
 func (c *Config) stores(id peer.ID) bool {

@@ -11,7 +11,7 @@ import (
 
 const (
 	// backupAge is how long a tombstone of the namespace or of a user's pin is kept at least, even if
-	// every member has seen it. A node restored from an older backup may bring deleted names back.
+	// every member has seen it. withheld.go handles a node that is restored from an older backup.
 	backupAge = 90 * 24 * time.Hour
 	// forgetAfter is how long memos, locks, the entries of the trash and the tombstones of files' pins
 	// are kept. The tree removes such a pin again if it returns, because no file needs it.

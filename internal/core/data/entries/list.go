@@ -175,6 +175,9 @@ func (l *listing) covers(s shard, members, mirrors []peer.ID) error {
 
 // listAll runs a listing on this node and on the live members. That of a folder needs only its replicas and mirrors.
 func (e *Entries) listAll(ctx context.Context, q protocol.List) (all map[string]*protocol.Entry, err error) {
+	if err := e.awaitNews(ctx, q.Space); err != nil {
+		return nil, err
+	}
 	shards := shardsOf(q)
 	err = e.retry(ctx, func() error {
 		members, portables := e.cfg.Live(), e.cfg.Portables()

@@ -1,6 +1,7 @@
 package entries
 
 import (
+	"fmt"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -24,6 +25,7 @@ type localReplica struct {
 	store      *storage.Entries
 	clocks     *clocks
 	coverage   *coverage
+	withheld   *withheld
 	started    time.Time
 	buckets    [protocol.EntryBuckets]acceptor
 	changes    changeLog
@@ -36,7 +38,15 @@ func openReplica(cfg *Config, c *clocks) (*localReplica, error) {
 		r.buckets[i].promises = scheduler.NewPromises()
 	}
 	var err error
-	r.coverage, err = openCoverage(*cfg, r.count() > 0)
+	if r.coverage, err = openCoverage(*cfg, r.count() > 0); err != nil {
+		return nil, err
+	}
+	if storing, _ := cfg.Region.Storing(); cfg.Restored && len(storing) > 1 {
+		if err := r.withholdOldNames(); err != nil {
+			return nil, fmt.Errorf("setting aside the names of an old backup: %w", err)
+		}
+	}
+	r.withheld, err = readWithheld(cfg.WithheldFile, r.coverage)
 	return r, err
 }
 

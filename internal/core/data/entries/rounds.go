@@ -183,7 +183,7 @@ func (ae *antiEntropy) round(ctx context.Context) time.Duration {
 	ae.local.expirePromises()
 	if expire {
 		// If all members have identical copies, each has seen every tombstone.
-		allCompared := m.small() && m.isEveryone(m.live)
+		allCompared := m.small() && m.isEveryone(m.live) && ae.local.coverage.hasAll()
 		if allCompared && !slices.ContainsFunc(shards, (*outcome).mayDiffer) {
 			ae.cfg.warn(ae.local.coverage.advance(horizon))
 		}
@@ -193,8 +193,10 @@ func (ae *antiEntropy) round(ctx context.Context) time.Duration {
 	return next
 }
 
-// mayDiffer reports whether the round failed to show that all copies of the namespace were identical.
-func (o *outcome) mayDiffer() bool { return o.failed || o.namespace && o.differed }
+// mayDiffer reports whether the round failed to show that all copies of the namespace were complete and identical.
+func (o *outcome) mayDiffer() bool {
+	return o.failed || o.namespace && (o.differed || len(o.sources) < len(o.peers))
+}
 
 // planRound returns the work of a round. With everything, it also compares empty namespace shards.
 func (ae *antiEntropy) planRound(m membership, everything bool) (shards []*outcome) {
@@ -275,6 +277,7 @@ func (ae *antiEntropy) syncAll(ctx context.Context, shards []*outcome) {
 func (ae *antiEntropy) conclude(m membership, shards []*outcome, stable bool) time.Duration {
 	next := roundEvery
 	var completed []int
+	withheld := ae.local.withheld.buckets()
 	for _, o := range shards {
 		if o.namespace {
 			confirmed := slices.DeleteFunc(ae.confirmed[o.bucket], func(id peer.ID) bool {
@@ -282,7 +285,8 @@ func (ae *antiEntropy) conclude(m membership, shards []*outcome, stable bool) ti
 			})
 			ae.confirmed[o.bucket] = append(confirmed, o.sources...)
 		}
-		if o.namespace && o.holder && o.receivedEverything(m) {
+		awaitsHorizon := len(o.sources) > 0 && slices.Contains(withheld, o.bucket) // only a source's own round brings that
+		if o.namespace && o.holder && o.receivedEverything(m) && !awaitsHorizon {
 			completed = append(completed, o.bucket)
 		}
 		holdersInDoubt := !stable || o.namespace && !m.known
@@ -303,7 +307,7 @@ func (ae *antiEntropy) conclude(m membership, shards []*outcome, stable bool) ti
 			next = min(next, ae.handOver(o))
 		}
 	}
-	ae.cfg.warn(ae.local.coverage.set(completed, true))
+	ae.cfg.warn(ae.local.complete(completed, 0))
 	return next
 }
 

@@ -242,7 +242,8 @@ func (srv *server) compare(_ context.Context, from peer.ID, c *protocol.Compare)
 		return payload, nil
 	}
 	if srv.cfg.stores(from) && srv.cfg.stores(srv.cfg.ID) {
-		if err := errors.Join(srv.local.coverage.set(completed, true), srv.local.coverage.advance(min(c.Horizon, srv.local.latestHorizon()))); err != nil {
+		horizon := min(c.Horizon, srv.local.latestHorizon())
+		if err := errors.Join(srv.local.complete(completed, horizon), srv.local.coverage.advance(horizon)); err != nil {
 			return nil, err
 		}
 	} else {

@@ -58,7 +58,8 @@ func (ae *antiEntropy) syncPeer(ctx context.Context, id peer.ID, tasks []*task) 
 		}
 	}
 	if len(delivered) > 0 {
-		_, err := askEntries(ctx, ae.client, id, protocol.CompareCall, &protocol.Compare{Namespace: true, Delivered: delivered}, rpc.CallWait)
+		q := &protocol.Compare{Namespace: true, Delivered: delivered, Horizon: q.Horizon}
+		_, err := askEntries(ctx, ae.client, id, protocol.CompareCall, q, rpc.CallWait)
 		for i, t := range tasks {
 			if slices.Contains(delivered, t.bucket) {
 				out[i].complete, out[i].err = err == nil, err

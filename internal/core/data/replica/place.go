@@ -179,9 +179,13 @@ func (s *Service) replicateOn(ctx context.Context, p Placement, nodes []peer.ID)
 }
 
 // PlacementError returns nil if a placement made enough copies, api.ErrNotFound if no live node has
-// one of its roots, storage.ErrFull if none has room, and otherwise an error that gives the reason.
+// one of its roots, storage.ErrFull if none has room, and otherwise an error that gives the reason. An upload also
+// fails with storage.ErrFull if it gets one copy only because the other nodes are full.
 func PlacementError(p Placement, placed scheduler.Placed) error {
 	switch {
+	case placed.Enough() && p.Upload && placed.Copies < min(2, p.Copies, placed.Nodes):
+		text := fmt.Sprintf("only one node has room for %s, and its loss would lose the data; free some space, or accept that with --copies 1", p.Roots[0])
+		return cause.Mark(errors.New(text), storage.ErrFull)
 	case placed.Enough():
 		return nil
 	case len(placed.Lost) > 0:

@@ -94,7 +94,7 @@ func (in *inheritance) checkBasis(ctx context.Context) error {
 		return nil
 	}
 	own, err := in.finder.state(ctx, in.work.Job)
-	if err != nil {
+	if err != nil && !isGone(err) {
 		return unreadable(in.work.Job, err)
 	}
 	for _, b := range own.Basis {

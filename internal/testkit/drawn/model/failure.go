@@ -31,6 +31,7 @@ type Rule string
 const (
 	WrongResult       Rule = "wrong-result"       // a job's output or files differ from those of a local run
 	WrongVerdict      Rule = "wrong-verdict"      // a job failed that had to succeed, or the reverse
+	Contradiction     Rule = "contradiction"      // a result differs from the one that a user had before
 	WrongStatus       Rule = "wrong-status"       // a command's exit status contradicts the job
 	UnnamedConflict   Rule = "unnamed-conflict"   // one of two changes to a file was dropped without a word
 	ForeignCheckpoint Rule = "foreign-checkpoint" // a task resumed from another task's checkpoint

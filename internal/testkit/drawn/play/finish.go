@@ -36,6 +36,9 @@ func (p *player) finish() {
 		}
 	}
 
+	if err := p.results.Check(); err != nil {
+		p.fail(model.Failure{Rule: model.Contradiction, Detail: err.Error()})
+	}
 	registrar{p}.checkOwners()
 	p.checkEntries()
 	p.checkSecrets()

@@ -105,6 +105,9 @@ func (p *player) inspect(j *model.Job, n *model.Node, s status) (_ model.Outcome
 		Files: list(dir).Files, Log: log.Stdout,
 	}
 
+	if reply.Status == 0 {
+		p.results.Told(j.ID, n.Name(), reply.Stdout)
+	}
 	if j.IsBatch() && result.Verdict == model.Succeeded {
 		if result.Output, err = p.valuesOf(j, n); err != nil {
 			result.Messages += err.Error()

@@ -16,6 +16,7 @@ import (
 
 	"github.com/meshnode/meshnode/internal/testkit/drawn/model"
 	"github.com/meshnode/meshnode/internal/testkit/drawn/story"
+	"github.com/meshnode/meshnode/internal/testkit/history"
 )
 
 // Report is the outcome of a story.
@@ -38,6 +39,7 @@ type player struct {
 	report     Report
 	played     []story.Word                // the verbs of the operations that had an effect
 	history    map[*model.Job][]story.Word // the verbs of the operations that each job has met
+	results    history.History             // the output of each job that has succeeded, whenever it was read
 
 	foreground *background   // nil if the terminal is free
 	others     []*background // waits and maps, which go on until the story has ended
