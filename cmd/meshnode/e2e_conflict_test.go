@@ -1,6 +1,6 @@
 //go:build e2e
 
-package main
+package main_test
 
 import (
 	"os"

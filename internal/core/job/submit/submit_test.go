@@ -42,7 +42,7 @@ func TestSubmitRetries(t *testing.T) {
 							return &protocol.SubmitAnswer{NoCapableNode: errors.Is(c.with, api.ErrNoCapableNode)}, c.with
 						}
 						_, err := protocol.OpenManifest(q.Manifest)
-						return &protocol.SubmitAnswer{Copies: 1}, err
+						return &protocol.SubmitAnswer{Copies: 2}, err
 					})
 				}})
 				var canceled protocol.CID
