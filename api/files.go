@@ -90,6 +90,9 @@ type PutOptions struct {
 	KeepLink bool `json:"keep_link,omitempty"`
 	// Spread places files of more than 1 MiB by segment, even if they would fit on one node.
 	Spread bool `json:"spread,omitempty"`
+	// WithCredentials also stores the entries of a directory that look like credentials, such as .env. Every member can
+	// then read them.
+	WithCredentials bool `json:"with_credentials,omitempty"`
 }
 
 // Transferred summarizes a transfer into or out of the shared tree.

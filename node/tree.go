@@ -159,6 +159,8 @@ func (t *Tree) Link(ctx context.Context, info FileInfo) error { return t.n.core.
 // Put copies a local file or directory to a path that must not exist. With o.Force it replaces files
 // and merges directories, and skips files that are already stored, so it resumes an interrupted Put.
 // Symbolic links inside a directory are stored as links. Put fails as Link does, and with ErrInput.
+//
+// If a directory holds credentials, such as a .env, Put copies the rest and then fails with ErrInput.
 func (t *Tree) Put(ctx context.Context, local, name string, o PutOptions, progress Progress) (Transferred, error) {
 	return t.n.core.Files.Put(ctx, local, name, o, progress)
 }

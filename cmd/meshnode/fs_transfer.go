@@ -22,6 +22,7 @@ import (
 	"github.com/meshnode/meshnode/internal/cli/treeops"
 	"github.com/meshnode/meshnode/internal/cli/ui/progress"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
+	"github.com/meshnode/meshnode/internal/core/data/meshfs"
 	"github.com/meshnode/meshnode/node"
 )
 
@@ -33,7 +34,8 @@ func newFSPut(a *app) *cobra.Command {
 		details: `PATH is a new path or an existing folder. LOCAL may be a URL, - for standard input, or
 DIR/. for a directory's contents. The command returns once the copies are stored, and warns
 if too few nodes have room. A file that does not fit on one node is spread over several.
---force skips files with the same content, so it also resumes an interrupted upload.`,
+--force skips files with the same content, so it also resumes an interrupted upload.
+Credentials in a folder, such as .env, are left out, and the status is then 1.`,
 		example: "meshnode fs put photos /\nmeshnode fs put --force photos/. /photos\npg_dump db | meshnode fs put - /backup/db.sql",
 		args:    atLeast(2, "one or more local paths and a path in the tree"),
 		json:    true,
@@ -76,6 +78,9 @@ if too few nodes have room. A file that does not fit on one node is spread over 
 				o.KeepLink = inside[src]
 				if err := pathcheck.Exists(src); err != nil && !o.KeepLink { // a link may dangle
 					return err
+				}
+				if withheld := meshfs.Withheld(src); inside[src] && withheld != "" { // DIR/. does not name it
+					return meshfs.WithheldError(withheld)
 				}
 				done, err := x.tree.Put(x.ctx, src, dst, o, report)
 				addMoved(&all, done)

@@ -18,6 +18,8 @@ import (
 	"unicode/utf8"
 
 	"github.com/meshnode/meshnode/internal/base/quantity"
+	"github.com/meshnode/meshnode/internal/base/shellword"
+	"github.com/meshnode/meshnode/internal/core/data/credfile"
 	"github.com/meshnode/meshnode/internal/core/task/shellcmd"
 	"github.com/meshnode/meshnode/internal/frontend/project"
 	"github.com/meshnode/meshnode/internal/frontend/script"
@@ -264,9 +266,27 @@ func (t *Translation) shareDirectory(o *script.Options) {
 		t.problemf("the working directory is not sent, because %v; name the script's inputs with --file", err)
 		return
 	}
-	o.Files, o.FilesImplied = names, true
+	o.Files = t.withoutCredentials(names)
+	o.FilesImplied = true
 	t.Notes = append(t.Notes, fmt.Sprintf("sending the working directory (%s), except for the hidden names in it; "+
 		"to send less, name the inputs with --file", quantity.FormatBytes(size)))
+}
+
+// withoutCredentials returns the entries of the working directory that may be sent unasked, and notes the others.
+func (t *Translation) withoutCredentials(names []string) (kept []string) {
+	for _, name := range names {
+		reason := ""
+		if info, err := os.Stat(name); err == nil {
+			reason = credfile.Reason(name, info)
+		}
+		if reason == "" {
+			kept = append(kept, name)
+		} else {
+			t.Notes = append(t.Notes, fmt.Sprintf("%q is not sent, because it %s; --project --file %s sends it",
+				name, reason, shellword.Quote(name)))
+		}
+	}
+	return kept
 }
 
 // measureDirectory returns the visible entries of the working directory and their total size, or why they

@@ -2,16 +2,19 @@ package pipeline
 
 import (
 	"fmt"
+	"os"
+	"path/filepath"
 
 	"github.com/meshnode/meshnode/internal/base/quantity"
+	"github.com/meshnode/meshnode/internal/core/data/credfile"
+	"github.com/meshnode/meshnode/internal/core/net/mesh/datadir"
 	"github.com/meshnode/meshnode/internal/frontend/project"
 )
 
 // maxNamedPrivate bounds the entries that a warning of a retry names.
 const maxNamedPrivate = 8
 
-// retryFilter keeps a retry from sending, in a directory, what its project has withheld. Any other job got its
-// directories whole, so its retry does too, with a warning.
+// retryFilter keeps a retry from sending the credentials in a directory, or what else its project has withheld.
 type retryFilter struct {
 	isProject bool
 	omits     func(local string) bool // set by load for a project
@@ -28,12 +31,18 @@ func (f *retryFilter) load() (err error) {
 
 // withholds reports whether an entry of a directory stays behind.
 func (f *retryFilter) withholds(local string) bool {
-	isOmitted := f.isProject && f.omits(local)
-	if !isOmitted && !project.MayHoldCredentials(local) {
+	isOmitted := f.isProject && (f.omits(local) || filepath.Base(local) == project.GitDir)
+	if !isOmitted && !isCredential(local) {
 		return false
 	}
 	f.private = append(f.private, fmt.Sprintf("%q", local))
-	return f.isProject
+	return true
+}
+
+// isCredential reports whether a local entry is a credential. A node's key is not, because it fails the retry.
+func isCredential(local string) bool {
+	info, err := os.Stat(local)
+	return err == nil && credfile.Reason(local, info) != "" && !datadir.IsKey(local)
 }
 
 func (f *retryFilter) report(notify func(Notice)) {
@@ -41,9 +50,5 @@ func (f *retryFilter) report(notify func(Notice)) {
 		return
 	}
 	names := quantity.JoinUpTo(f.private, ", ", maxNamedPrivate)
-	if f.isProject {
-		notify(FileWarning("the retry of a project does not send " + names + "; if the job needs one, name it with --file"))
-		return
-	}
-	notify(FileWarning("every member of the mesh can read the files that are sent, including " + names + ", which may hold credentials"))
+	notify(FileWarning("the retry does not send " + names + "; if the job needs one, name it with --file"))
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/meshnode/meshnode/api"
 )
 
-func TestRetryOfProjectWithholdsCredentials(t *testing.T) {
+func TestRetryWithholdsCredentials(t *testing.T) {
 	t.Chdir(t.TempDir())
 	files := fstest.MapFS{}
 	for _, name := range []string{".env", ".git/config", ".meshnodeignore", "big/rows", "data/rows", "data/token"} {
@@ -22,7 +22,7 @@ func TestRetryOfProjectWithholdsCredentials(t *testing.T) {
 
 	for isProject, want := range map[bool]string{
 		true:  ".meshnodeignore data/rows",
-		false: ".env .git/config .meshnodeignore big/rows data/rows data/token",
+		false: ".git/config .meshnodeignore big/rows data/rows",
 	} {
 		var spec api.RetrySpec
 		filter := &retryFilter{isProject: isProject}

@@ -4,6 +4,8 @@ import (
 	"path"
 	"slices"
 	"strings"
+
+	"github.com/meshnode/meshnode/internal/base/disk"
 )
 
 // maxBorrowed bounds a chain of repositories that borrow from one another. Git follows five.
@@ -45,3 +47,10 @@ func from(dir, name string) string {
 
 // UsesLFS reports whether Git LFS has stored files of the repository in dir.
 func UsesLFS(dir string) bool { return isPresent(path.Join(dir, GitDir, "lfs", "objects")) }
+
+// smallText returns the start of one of Git's text files, or "" if it is missing.
+func smallText(local string) string {
+	const limit = 64 << 10
+	head, _ := disk.ReadHead(local, limit)
+	return strings.TrimSpace(string(head))
+}

@@ -4,8 +4,8 @@
 // --project=all sends them.
 //
 // A [Selection] has the entries that are sent, and the reasons for leaving out the others. It comes from a
-// [Listing], which reads each directory once for all that a submission needs to know. [IsCredential] and [Sanitize]
-// also apply to files that are sent besides a project.
+// [Listing], which reads each directory once for all that a submission needs to know. [Sanitize] also
+// applies to files that are sent besides a project.
 //
 // The types in this package are not safe for concurrent use.
 package project

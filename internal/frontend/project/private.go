@@ -2,17 +2,12 @@ package project
 
 import (
 	"os"
-	"path"
 	"path/filepath"
 	"slices"
-	"strings"
-)
 
-// IsSecretsFile reports whether a name is .env, or a variant such as .env.local that is not a template.
-func IsSecretsFile(name string) bool {
-	isTemplate := slices.Contains([]string{".example", ".sample", ".template", ".dist"}, path.Ext(name))
-	return name == ".env" || strings.HasPrefix(name, ".env.") && !isTemplate
-}
+	"github.com/meshnode/meshnode/internal/core/data/credfile"
+	"github.com/meshnode/meshnode/internal/core/net/mesh/datadir"
+)
 
 // IsEnvironment reports whether a directory is a virtual environment or one of conda.
 func IsEnvironment(dir string) bool {
@@ -28,8 +23,8 @@ func hasStrictUmask(dir string, entries []Entry, rules ignoreRules) bool {
 	var private, public int
 	for _, e := range entries {
 		switch {
-		case e.Info == nil, rules.gitIgnores(e), e.Name == BackupDir, IsEvidentCredential(filepath.Join(dir, e.Name), e.Info):
-		case IsOwnerOnly(e.Info):
+		case e.Info == nil, rules.gitIgnores(e), e.Name == BackupDir, credfile.IsEvident(filepath.Join(dir, e.Name), e.Info):
+		case credfile.IsOwnerOnly(e.Info):
 			private++
 		default:
 			public++
@@ -39,5 +34,23 @@ func hasStrictUmask(dir string, entries []Entry, rules ignoreRules) bool {
 		return private > public
 	}
 	info, err := os.Stat(dir)
-	return err == nil && IsOwnerOnly(info)
+	return err == nil && credfile.IsOwnerOnly(info)
+}
+
+func isNodeDir(dir string) bool {
+	return datadir.IsKey(filepath.Join(dir, datadir.Name, datadir.IdentityFile))
+}
+
+// NeverSent returns a function that reports whether a project in the working directory omits a local entry
+// in either mode. It is true only for the outermost such entries.
+func NeverSent() (omits func(local string) bool, err error) {
+	dir := Physical(".")
+	if HoldsHome(dir) {
+		return func(string) bool { return false }, nil
+	}
+	s, err := new(Listing).Select(dir, true, nil)
+	if err != nil {
+		return nil, err
+	}
+	return func(local string) bool { return s.Reasons[FromDir(dir, local)] != "" }, nil
 }

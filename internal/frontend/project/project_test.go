@@ -31,40 +31,6 @@ func TestStrictUmaskSinglesOutNothing(t *testing.T) {
 	}
 }
 
-func TestIsCredential(t *testing.T) {
-	t.Chdir(t.TempDir())
-	const key = "-----BEGIN PRIVATE KEY-----\nmadeUp\n"
-	for want, files := range map[bool]map[string]string{
-		true: {
-			".netrc": "x", ".git-credentials": "x", "hf_token.txt": "x", "secrets.yaml": "x", "deploy": key, "tls.pem": key,
-			"login": "hf_madeUpForThisTestOnly\n", ".npmrc": "//host/:_authToken=x", "prod.env": "export DB_PASSWORD='x'",
-			"mirror.git/config": "url = https://me:x@host/a", "account.json": `{"private_key": "` + key + `"}`,
-			".env~": "x", "#.env#": "x", ".env copy": "x", ".env-prod": "x", ".env_local": "x", ".envrc.local": "A=1\rTOKEN=x",
-			".netrc.bak": "x", "secrets.yaml.bak.2~": "x", "credentials (1).json": "x", "secrets - Copy.yaml": "x",
-			".docker/config.json": `{"auths": {"host": {"auth": "x"}}}`, "client_secret_1.json": `{"web": {"client_secret": "x"}}`,
-			"marked.pem": "\ufeff" + key, "wide.env": "\xff\xfeP\x00W\x00=\x00x\x00", ".git.bak/config": "url = https://x@host/a",
-		},
-		false: {
-			"tokens.txt": "x", "token.py": "x", "tokenizer.json": "{}", "test_keys.py": "KEY = '''" + key, ".env.example": "TOKEN=x",
-			"cert.pem": "-----BEGIN CERTIFICATE-----", "a/.npmrc": "_authToken=${TOKEN}", "Makefile": "all:", "id_rsa.pub": "ssh-rsa x",
-			".env-example": "TOKEN=x", ".env_setup.sh": "x", "tokens.txt.bak": "x", "token_1.txt": "x", ".docker/Dockerfile": "x",
-			"config.json": `{"auth": "none", "eos_token": "x"}`, "client_secret.example.json": `{"client_secret": "x"}`,
-			"a.git/config": "url = ssh://git@host/a", "a/.envrc": "URL=https://$TOKEN@host",
-		},
-	} {
-		writeFiles(t, 0o644, files)
-		for name := range files {
-			link := filepath.Join(t.TempDir(), "link.dat")
-			if err := os.Symlink(Physical(name), link); err != nil {
-				t.Fatal(err)
-			}
-			if info, err := os.Stat(name); err != nil || IsCredential(name, info) != want || IsCredential(link, info) != want {
-				t.Errorf("%s, or a link to it: want %t (%v)", name, want, err)
-			}
-		}
-	}
-}
-
 func TestSanitizeConfig(t *testing.T) {
 	for config, want := range map[string]string{
 		"[Core]\n bare = false # SECRET\n sshCommand = SECRET\n":     "[Core] bare = false [core.sshcommand]",

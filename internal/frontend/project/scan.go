@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/meshnode/meshnode/internal/base/filetree"
+	"github.com/meshnode/meshnode/internal/core/data/credfile"
 	"github.com/meshnode/meshnode/internal/core/data/fileset"
 	"github.com/meshnode/meshnode/internal/frontend/gitignore"
 	"github.com/meshnode/meshnode/protocol"
@@ -117,23 +118,35 @@ func (s *scan) reasonToOmit(name string, e Entry, rules ignoreRules) protocol.Om
 		return protocol.OmitExcluded
 	case e.Name == GitDir && !s.All:
 		return protocol.OmitHistory
-	case info == nil, e.Name == GitDir:
+	case info == nil:
+	case e.Name == GitDir && !info.IsDir(): // it only refers to a repository
 	case info.IsDir() && IsEnvironment(local):
 		return protocol.OmitEnvironment
-	case !info.IsDir() && IsSecretsFile(e.Name):
-		return protocol.OmitCredentials
-	case !isIgnored && !s.All:
 	case info.IsDir() && isNodeDir(local):
 		return protocol.OmitNode
-	case IsEvidentCredential(local, info), s.All && IsCredential(local, info):
+	case credfile.IsEvident(local, info), (s.All || !isIgnored) && s.withholds(name, e):
 		return protocol.OmitCredentials
-	case isIgnored && IsOwnerOnly(info) && !s.strictUmask:
+	case e.Name == GitDir:
+	case isIgnored && credfile.IsOwnerOnly(info) && !s.strictUmask:
 		return protocol.OmitOwnerOnly
 	}
 	if isIgnored && !s.All {
 		return protocol.OmitIgnored
 	}
 	return ""
+}
+
+// withholds reports whether an entry that would be sent is a credential, or a history with one.
+func (s *scan) withholds(name string, e Entry) bool {
+	local := filepath.Join(s.Dir, name)
+	if e.Type == fs.ModeSymlink && isBelow(Physical(local), s.Dir) { // its target is judged by itself
+		return false
+	}
+	reason := credfile.Reason(local, e.Info)
+	if reason != "" && e.Name == GitDir {
+		s.Notes = append(s.Notes, fmt.Sprintf("%[1]s is left out, because it %[2]s (--file %[1]s sends it)", name, reason))
+	}
+	return reason != ""
 }
 
 // addFile counts an entry, whose info is that of an Entry.

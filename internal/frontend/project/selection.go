@@ -29,11 +29,12 @@ const (
 // once it has been returned.
 type Selection struct {
 	Dir        string   // has no links
-	All        bool     // it also has what Git ignores and .git, but no credentials
+	All        bool     // it also has what Git ignores and .git
 	Files      []string // the entries that are sent, and are neither directories nor Git's
 	Size       int64
 	HasHistory bool
-	Unsure     bool // see gitignore.Rules.MissesTracked
+	Unsure     bool     // see gitignore.Rules.MissesTracked
+	Notes      []string // why histories are left out
 	// Reasons has the omitted entries that a command may miss.
 	Reasons map[string]protocol.OmissionKind
 
@@ -61,8 +62,8 @@ func (l *Listing) Select(dir string, all bool, without []string) (*Selection, er
 	if HoldsHome(dir) {
 		return nil, errors.New("--project would send your whole home directory; run it in the directory of the project")
 	}
-	if all && isNodeDir(dir) {
-		return nil, errors.New("--project=all would send a node's directory; run it in the directory of the project")
+	if isNodeDir(dir) {
+		return nil, errors.New("--project would send a node's directory; run it in the directory of the project")
 	}
 	s := &Selection{
 		Dir: dir, All: all, Reasons: map[string]protocol.OmissionKind{}, omitted: map[string]bool{}, sizes: map[string]int64{},

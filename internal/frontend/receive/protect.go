@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/meshnode/meshnode/internal/base/filetree"
+	"github.com/meshnode/meshnode/internal/core/data/credfile"
 	"github.com/meshnode/meshnode/internal/core/task/shellcmd"
 	"github.com/meshnode/meshnode/internal/frontend/project"
 )
@@ -165,7 +166,7 @@ func (g *guard) kindOf(name string) protection {
 		return repository
 	case isDir && project.IsEnvironment(name):
 		return environment
-	case !isDir && project.IsSecretsFile(filepath.Base(name)):
+	case !isDir && credfile.IsDotenv(filepath.Base(name)):
 		return dotenv
 	}
 	return unprotected

@@ -6,13 +6,13 @@ import (
 	"path/filepath"
 	"slices"
 
-	"github.com/meshnode/meshnode/internal/frontend/project"
+	"github.com/meshnode/meshnode/internal/core/data/credfile"
 )
 
 // The .git and the .env files of Receiver.Dir itself are protected more than those of its subdirectories. If they
 // are links, so are their targets.
 
-func isProtectedName(base string) bool { return base == gitName || project.IsSecretsFile(base) }
+func isProtectedName(base string) bool { return base == gitName || credfile.IsDotenv(base) }
 
 // linkTargets returns the target of each link in a directory that has a protected name.
 func linkTargets(dir string) map[string]string {

@@ -15,6 +15,7 @@ import (
 	"github.com/meshnode/meshnode/internal/base/location"
 	"github.com/meshnode/meshnode/internal/compat/parallel"
 	"github.com/meshnode/meshnode/internal/compat/parallel/bundle"
+	"github.com/meshnode/meshnode/internal/core/data/credfile"
 	"github.com/meshnode/meshnode/internal/core/task/shellcmd"
 	"github.com/meshnode/meshnode/internal/frontend/project"
 	"github.com/meshnode/meshnode/internal/frontend/shelltext"
@@ -162,7 +163,7 @@ func (s *selection) addArguments() {
 		if err != nil || !info.Mode().IsRegular() || path.IsAbs(word) {
 			continue
 		}
-		isWithheld := s.options.ProjectAll && !project.Leaves(word) && project.IsCredential(word, info)
+		isWithheld := s.options.ProjectAll && !project.Leaves(word) && credfile.Is(word, info)
 		if !isWithheld {
 			s.addBelowTask(word)
 		}

@@ -10,10 +10,8 @@ import (
 	"slices"
 
 	"github.com/meshnode/meshnode/api"
-	"github.com/meshnode/meshnode/internal/base/termtext"
 	"github.com/meshnode/meshnode/internal/cli/jobs/pyrun"
 	"github.com/meshnode/meshnode/internal/cli/node/envtree"
-	"github.com/meshnode/meshnode/internal/core/task/secret"
 	"github.com/meshnode/meshnode/internal/feature/environments/envspec"
 	"github.com/meshnode/meshnode/internal/frontend/envplan"
 	"github.com/meshnode/meshnode/internal/frontend/launcher"
@@ -70,12 +68,6 @@ func (s *sender) addConda(prefix string, conda envspec.Conda) (err error) {
 	e := launcher.Environment{Variable: conda.Variable, Path: prefix}
 	e.IsBase = envplan.IsBase(e.Path)
 	e.Exports, err = condaVariables(e.Path)
-	for _, name := range slices.Sorted(maps.Keys(e.Exports)) {
-		if secret.IsCredential(name + "=" + e.Exports[name]) {
-			s.warnf("every member of the mesh can read the variable %s of the environment %s, which looks like a credential; "+
-				"remove it with conda env config vars unset, and pass it with --secret", termtext.Printable(name), prefix)
-		}
-	}
 	s.launcher.Environments = append(s.launcher.Environments, e)
 	return err
 }
@@ -87,7 +79,7 @@ func condaVariables(prefix string) (map[string]string, error) {
 	dir := filepath.Join(prefix, "etc", "conda", "env_vars.d")
 	files, _ := os.ReadDir(dir) // most environments have none
 	for _, file := range files {
-		if err := readJSON(filepath.Join(dir, file.Name()), &variables); err != nil {
+		if err := readVariables(filepath.Join(dir, file.Name()), &variables); err != nil {
 			return nil, err
 		}
 	}
@@ -95,12 +87,24 @@ func condaVariables(prefix string) (map[string]string, error) {
 		Variables map[string]string `json:"env_vars"`
 	}{variables}
 	if file := filepath.Join(prefix, "conda-meta", "state"); exists(file) {
-		if err := readJSON(file, &state); err != nil {
+		if err := readVariables(file, &state); err != nil {
 			return nil, err
 		}
 	}
 	maps.DeleteFunc(variables, func(_, value string) bool { return value == "***unset***" })
 	return variables, nil
+}
+
+// readVariables decodes one of conda's lists of variables, without the credentials.
+func readVariables(path string, value any) error {
+	var list json.RawMessage
+	if err := readJSON(path, &list); err != nil {
+		return err
+	}
+	if err := json.Unmarshal([]byte(envtree.WithoutCondaCredentials(string(list))), value); err != nil {
+		return fmt.Errorf("reading %s: %w", path, err)
+	}
+	return nil
 }
 
 func readJSON(path string, value any) error {

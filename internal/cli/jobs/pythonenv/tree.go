@@ -36,13 +36,8 @@ func (s *sender) storeTree(ctx context.Context, selection envtree.Selection) ([]
 		s.warnf("these parts of the environment %s are not sent: %s", selection.Root, termtext.Printable(strings.Join(omitted, ", ")))
 	}
 	if len(listing.Cleaned) > 0 {
-		s.warnf("these parts of the environment %s are sent without the credentials in their URLs: %s",
+		s.warnf("these parts of the environment %s are sent without the credentials in their URLs or variables: %s",
 			selection.Root, termtext.Printable(quantity.JoinUpTo(listing.Cleaned, ", ", maxNamed)))
-	}
-	if len(listing.Exposed) > 0 {
-		s.warnf("every member of the mesh can read these variables of the environment %s, which look like credentials: %s; "+
-			"remove them there, and pass them with --secret",
-			selection.Root, termtext.Printable(quantity.JoinUpTo(listing.Exposed, ", ", maxNamed)))
 	}
 	return s.store(ctx, listing, selection.Root, selection.Temporary)
 }

@@ -111,13 +111,14 @@ func (o Output) receiveAndUpload(
 // putFiles copies the entries of a local directory to o.Files in the shared tree.
 func (o Output) putFiles(ctx context.Context, c *localapi.Client, local string) error {
 	dir := strings.TrimPrefix(o.Files, api.TreePrefix)
+	options := api.PutOptions{Force: o.Force, KeepLink: true, WithCredentials: true} // every member can read a result already
 	entries, err := os.ReadDir(local)
 	if err == nil {
 		err = c.Tree().Mkdir(ctx, dir, 0o755, true)
 	}
 	for i := 0; err == nil && i < len(entries); i++ {
 		name := entries[i].Name()
-		_, err = c.Tree().Put(ctx, filepath.Join(local, name), path.Join(dir, name), api.PutOptions{Force: o.Force, KeepLink: true}, nil)
+		_, err = c.Tree().Put(ctx, filepath.Join(local, name), path.Join(dir, name), options, nil)
 	}
 	if errors.Is(err, fs.ErrExist) {
 		return cause.WithHint(pathcheck.Simplify(err), "add --force to replace existing files, or name another directory")

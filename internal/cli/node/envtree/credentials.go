@@ -4,12 +4,10 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
-	"slices"
 	"strings"
 
-	"github.com/meshnode/meshnode/internal/base/disk"
+	"github.com/meshnode/meshnode/internal/core/data/credfile"
 	"github.com/meshnode/meshnode/internal/core/task/secret"
-	"github.com/meshnode/meshnode/internal/frontend/project"
 )
 
 // Every member can read an environment that is sent. Its settings therefore follow the rule for a project's files.
@@ -24,11 +22,8 @@ func (s *scanner) isCredential(name string) bool {
 	}
 	path := filepath.Join(s.real, name)
 	info, err := os.Stat(path)
-	return err == nil && project.IsCredential(path, info)
+	return err == nil && credfile.Is(path, info)
 }
-
-// maxScriptBytes bounds how much of an activation script is examined.
-const maxScriptBytes = 1 << 20
 
 // assignment matches NAME=VALUE in a shell script. It includes comments, because members can read those too.
 var assignment = regexp.MustCompile(`(?:^|[\s;&#])([A-Za-z_]\w*)=("[^"]*"|'[^']*'|[^\s;]*)`)
@@ -42,20 +37,40 @@ func isActivationScript(name string) bool {
 	return dir == "etc/conda/activate.d/" || dir == "etc/conda/deactivate.d/"
 }
 
-// noteExposed notes the credentials that a script sets. The script is still sent, because commands may need it.
-func (s *scanner) noteExposed(name string) {
-	script, _ := disk.ReadHead(filepath.Join(s.real, name), maxScriptBytes) // sending reports a file that cannot be read
-	for _, match := range assignment.FindAllStringSubmatch(string(script), -1) {
-		variable := match[1]
-		value := strings.Trim(match[2], `"'`)
-		isComputed := strings.IndexAny(strings.TrimPrefix(match[2], `"`), "$`") == 0
-		if value == "" || isComputed || !secret.IsCredential(variable+"="+value) {
-			continue
+// withheldAssignment replaces an assignment of a credential. It sets another variable, so that one from --secret keeps
+// its value.
+const withheldAssignment = "_withheld_credential="
+
+// withoutAssignedCredentials returns an activation script that sets no credentials.
+func withoutAssignedCredentials(script string) string {
+	return assignment.ReplaceAllStringFunc(script, func(text string) string {
+		match := assignment.FindStringSubmatch(text)
+		name, quoted := match[1], match[2]
+		isComputed := strings.IndexAny(strings.TrimPrefix(quoted, `"`), "$`") == 0
+		if isComputed || !secret.IsRedacted(name+"="+strings.Trim(quoted, `"'`)) {
+			return text
 		}
-		if found := variable + " in " + name; !slices.Contains(s.exposed, found) {
-			s.exposed = append(s.exposed, found)
+		return strings.TrimSuffix(text, name+"="+quoted) + withheldAssignment
+	})
+}
+
+// isVariableList reports whether conda keeps variables in a file, as JSON.
+func isVariableList(name string) bool {
+	return name == "conda-meta/state" || filepath.Dir(name) == "etc/conda/env_vars.d"
+}
+
+// jsonVariable matches an entry of such a list.
+var jsonVariable = regexp.MustCompile(`"(\w+)"\s*:\s*"((?:[^"\\]|\\.)*)"`)
+
+// WithoutCondaCredentials returns one of conda's lists of variables, in which the credentials are marked as unset.
+func WithoutCondaCredentials(list string) string {
+	return jsonVariable.ReplaceAllStringFunc(list, func(text string) string {
+		match := jsonVariable.FindStringSubmatch(text)
+		if !secret.IsRedacted(match[1] + "=" + match[2]) {
+			return text
 		}
-	}
+		return `"` + match[1] + `": "***unset***"`
+	})
 }
 
 // isRecord reports whether an installer notes in a file where it got a package.
@@ -67,14 +82,27 @@ func isRecord(name string) bool {
 	return base == "direct_url.json" && strings.HasSuffix(dir, ".dist-info/")
 }
 
-// addCleaned adds a record without the credentials in its URLs, if it has any. Tools need the rest of it.
-func (s *scanner) addCleaned(name string) (isAdded bool, err error) {
+// cleanerOf returns the function that removes the credentials from a file that tools need, or nil for any other file.
+func cleanerOf(name string) func(text string) string {
+	switch {
+	case isRecord(name):
+		return credfile.WithoutURLCredentials
+	case isActivationScript(name):
+		return withoutAssignedCredentials
+	case isVariableList(name):
+		return WithoutCondaCredentials
+	}
+	return nil
+}
+
+// addCleaned adds a file without its credentials, if it has any.
+func (s *scanner) addCleaned(name string, clean func(string) string) (isAdded bool, err error) {
 	content, err := os.ReadFile(filepath.Join(s.real, name))
 	if err != nil {
 		return false, err
 	}
 	text := string(content)
-	cleaned := project.WithoutURLCredentials(text)
+	cleaned := clean(text)
 	if cleaned == text {
 		return false, nil
 	}

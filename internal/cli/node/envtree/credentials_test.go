@@ -26,6 +26,12 @@ func TestCredentialsStayBehind(t *testing.T) {
 		{"conda-meta/a-1-0.json", `{"url":"` + token + `","by":"a@b"}`, `{"url":"https://conda.invalid/main","by":"a@b"}`},
 		{"conda-meta/b-1-0.json", `{"url":"https://conda.invalid:8/b?v=1","from":"ssh://git@host.invalid/b@v1"}`, unchanged},
 		{record, `{"url": "https://host.invalid/a.whl?token=made-up"}`, `{"url": "https://host.invalid/a.whl"}`},
+		{"bin/activate", "export A=1 API_TOKEN=made-up\nB=2", "export A=1 " + withheldAssignment + "\nB=2"},
+		{"bin/postactivate", "DB_PASSWORD='$made up'; export DB_PASSWORD", withheldAssignment + "; export DB_PASSWORD"},
+		{"etc/conda/activate.d/a.sh", `export DB="postgres://ada:made-up@db.invalid"`, "export " + withheldAssignment},
+		{"bin/deactivate", `export PATH="/bin:$PATH" TOKEN="$(cat ~/token)" OLD_TOKEN=$TOKEN KEY= TOKEN_FILE=/a`, unchanged},
+		{"bin/tool", "TOKEN=made-up", unchanged},
+		{"conda-meta/state", `{"env_vars": {"A": "1", "HF_TOKEN":"made-up"}}`, `{"env_vars": {"A": "1", "HF_TOKEN": "***unset***"}}`},
 	}
 	root := t.TempDir()
 	for _, c := range cases {
@@ -46,22 +52,6 @@ func TestCredentialsStayBehind(t *testing.T) {
 		isCleaned := !strings.HasPrefix(c.want, "(")
 		if got != c.want || slices.Contains(listing.Cleaned, c.name) != isCleaned {
 			t.Errorf("%s: got %q, want %q; cleaned: %q", c.name, got, c.want, listing.Cleaned)
-		}
-	}
-}
-
-func TestCredentialsInActivationScripts(t *testing.T) {
-	for _, c := range []struct{ name, text, want string }{
-		{"bin/activate", "export A=1 API_TOKEN=made-up\nexport API_TOKEN=other", "API_TOKEN in bin/activate"},
-		{"bin/postactivate", "DB_PASSWORD='$made up'; export DB_PASSWORD", "DB_PASSWORD in bin/postactivate"},
-		{"etc/conda/activate.d/a.sh", `export DB="postgres://ada:made-up@db.invalid"`, "DB in etc/conda/activate.d/a.sh"},
-		{"bin/activate", `export PATH="/bin:$PATH" TOKEN="$(cat ~/token)" OLD_TOKEN=$TOKEN KEY= TOKEN_FILE=/a`, ""},
-		{"bin/tool", "TOKEN=made-up", ""},
-	} {
-		root := t.TempDir()
-		write(t, root, map[string]string{c.name: c.text})
-		if got := strings.Join(scan(t, root).Exposed, ", "); got != c.want {
-			t.Errorf("%s: got %q, want %q", c.text, got, c.want)
 		}
 	}
 }

@@ -39,10 +39,8 @@ type Listing struct {
 	Parts []Part
 	// Omitted names each file that cannot travel, with the reason.
 	Omitted []string
-	// Cleaned names the files that travel without the credentials in their URLs.
+	// Cleaned names the files that travel without the credentials in their URLs or variables.
 	Cleaned []string
-	// Exposed names each variable that looks like a credential and travels in an activation script, with that file.
-	Exposed []string
 }
 
 // Part is the content of one file set.
@@ -63,7 +61,6 @@ type scanner struct {
 	links   strings.Builder
 	omitted []string
 	cleaned []string
-	exposed []string
 }
 
 // Scan lists the directory of an environment.
@@ -80,7 +77,6 @@ func Scan(selection Selection) (*Listing, error) {
 	listing := newListing(s.entries)
 	listing.Omitted = s.omitted
 	listing.Cleaned = s.cleaned
-	listing.Exposed = s.exposed
 	return listing, nil
 }
 
@@ -154,13 +150,10 @@ func (s *scanner) addFile(name string) error {
 	if err := unix.Access(path, unix.R_OK); err != nil {
 		return err
 	}
-	if isRecord(name) && !info.IsDir() {
-		if isAdded, err := s.addCleaned(name); isAdded || err != nil {
+	if clean := cleanerOf(name); clean != nil && !info.IsDir() {
+		if isAdded, err := s.addCleaned(name, clean); isAdded || err != nil {
 			return err
 		}
-	}
-	if isActivationScript(name) {
-		s.noteExposed(name)
 	}
 	s.entries = append(s.entries, entry{name: name, path: path, info: info})
 	return nil

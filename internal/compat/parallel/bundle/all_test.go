@@ -71,22 +71,22 @@ func TestModesOfAProject(t *testing.T) {
 	}
 }
 
-func TestPlainProjectSendsCopiesWithAWarning(t *testing.T) {
+func TestPlainProjectLeavesOutCopiesOfCredentials(t *testing.T) {
 	enterProject(t)
 	writeFiles(t, 0o644, map[string]string{".env-prod": "A=1"})
-	own, warnings, _ := packProject(t, Rules{})
-	if !slices.Contains(own, "project/.env-prod") || !strings.Contains(warnings, ".env-prod") {
-		t.Errorf("sent %q with %q", own, warnings)
+	own, _, note := packProject(t, Rules{})
+	if slices.Contains(own, "project/.env-prod") || !strings.Contains(note, ".env-prod") {
+		t.Errorf("sent %q with %q", own, note)
 	}
 }
 
 func TestCredentialsInANamedDirectory(t *testing.T) {
 	enterProject(t, "cache/model", "cache/token")
-	writeFiles(t, 0o600, map[string]string{"../cache/session": "1"})
+	writeFiles(t, 0o600, map[string]string{"../cache/session": "PASSWORD=made-up"})
 	for _, all := range []bool{false, true} {
 		own, warnings, note := packProject(t, Rules{Base: []string{"../cache"}, ProjectAll: all})
-		namesBoth := strings.Contains(warnings+note, "cache/token") && strings.Contains(warnings, "cache/session")
-		if slices.Contains(own, "cache/token") == all || !namesBoth || strings.Contains(warnings, "model") {
+		namesBoth := strings.Contains(note, "cache/token") && strings.Contains(note, "cache/session")
+		if !slices.Equal(own[:3], []string{"cache", "cache/model", "project"}) || !namesBoth || warnings != "" {
 			t.Errorf("all=%t: sent %q with %q and %q", all, own, warnings, note)
 		}
 	}

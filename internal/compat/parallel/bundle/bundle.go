@@ -49,8 +49,8 @@ type Bundle struct {
 	project  *projectFiles // nil without Rules.Project
 	shared   *listing      // the entries of FileSet; nil if each command gets base itself
 	skipped  map[string]bool
-	warned   map[string]bool          // the texts of warnOnce
-	private  map[privateKind][]string // the local paths that warnPrivate has named
+	warned   map[string]bool // the texts of warnOnce
+	withheld []withheldMatch // of the patterns in Rules.Base
 	warn     func(string)
 
 	unsentLinks []string // those among skipped that lead to directories
@@ -84,12 +84,12 @@ func (p *Packed) Size() int64 {
 }
 
 // New returns a bundle that adds to set. The argument env is the commands' environment. The bundle
-// calls warn for each entry of a directory that it cannot send, or that is probably private.
+// calls warn for each entry of a directory that it does not send.
 func New(set bundlefile.Adder, r *Rules, env []string, warn func(string)) (*Bundle, error) {
 	b := &Bundle{set: set, stored: map[string]api.Piece{}, dir: r.Dir, rules: r, warn: warn}
 	b.listed = cmp.Or(r.Listing, new(project.Listing))
 	b.warned, b.own = map[string]bool{}, map[string]entry{}
-	b.skipped, b.private = map[string]bool{}, map[privateKind][]string{}
+	b.skipped = map[string]bool{}
 	if dir, err := filepath.EvalSymlinks(r.Dir); err == nil { // ".." follows the physical path
 		b.dir = dir
 	}
@@ -234,9 +234,14 @@ func (b *Bundle) roots() []Path {
 
 func (b *Bundle) newListing(dir string, limit int) *listing {
 	return &listing{
-		dir: dir, limit: limit, entries: map[string]entry{}, skipped: b.skip, warn: b.warnOnce, private: b.warnPrivate,
+		dir: dir, limit: limit, entries: map[string]entry{}, skipped: b.skip, warn: b.warnOnce, isNamed: b.isNamed,
 		bundle: b.self, script: b.script, project: b.project,
 	}
+}
+
+// isNamed reports whether a local path is among those that every command gets.
+func (b *Bundle) isNamed(local string) bool {
+	return slices.ContainsFunc(b.base, func(p Path) bool { return filepath.Clean(p.Local) == filepath.Clean(local) })
 }
 
 // warnOnce warns about a local path, however many commands have it.

@@ -9,6 +9,8 @@ import (
 	"github.com/meshnode/meshnode/protocol"
 )
 
+const whyExcluded = project.IgnoreFile + " lists it"
+
 // addImplied adds the directories of Rules.Implied. It must follow all other entries, so that it reports none of
 // those as left out.
 func (l *listing) addImplied(dirs []string) error {
@@ -18,7 +20,7 @@ func (l *listing) addImplied(dirs []string) error {
 			return err
 		}
 		if rules == nil {
-			l.leaveOut(l.name(dir), dir, protocol.OmitExcluded)
+			l.leaveOut(l.name(dir), dir, protocol.OmitExcluded, whyExcluded)
 			continue
 		}
 		if err := l.add(Path{dir, dir}, rules); err != nil {
@@ -51,10 +53,10 @@ func (l *listing) addChild(name string, e entry, below string, rules *gitignore.
 	switch base := path.Base(name); {
 	case rules == nil:
 	case rules.Ignores(base, e.info.IsDir()):
-		l.leaveOut(name, e.local, protocol.OmitExcluded)
+		l.leaveOut(name, e.local, protocol.OmitExcluded, whyExcluded)
 		return nil
-	case project.MayHoldCredentials(e.local):
-		l.leaveOut(name, e.local, protocol.OmitCredentials)
+	case base == project.GitDir:
+		l.leaveOut(name, e.local, protocol.OmitHistory, "it is the history of a repository")
 		return nil
 	case e.info.IsDir():
 		if e.implied, err = rules.Enter(base); err != nil {
@@ -62,17 +64,4 @@ func (l *listing) addChild(name string, e entry, below string, rules *gitignore.
 		}
 	}
 	return l.addTree(name, e, below)
-}
-
-// leaveOut reports an entry that an implied directory is sent without, unless it is sent for another reason.
-func (l *listing) leaveOut(name, local string, reason protocol.OmissionKind) {
-	switch _, isSent := l.entries[name]; {
-	case isSent:
-	case l.project != nil:
-		l.project.reasons[project.FromDir(l.project.Dir, local)] = reason
-	case reason == protocol.OmitExcluded:
-		l.warn(local, "is not sent, because "+project.IgnoreFile+" lists it; --file sends it")
-	default:
-		l.warn(local, "is not sent, because it may hold credentials; --file sends it")
-	}
 }

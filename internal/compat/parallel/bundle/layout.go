@@ -59,7 +59,7 @@ type Rules struct {
 	// ImageDigest, if set, is part of those identities.
 	ImageDigest string
 	// Implied are directories below Dir that every command gets, although the user has not asked to send them. Unlike
-	// Base, they are sent without credentials, and without what project.IgnoreFile lists.
+	// Base, they are sent without repositories, and without what project.IgnoreFile lists.
 	Implied []string
 	// Listing has the directories that the caller has already read. It may be nil.
 	Listing *project.Listing
@@ -69,7 +69,7 @@ type Rules struct {
 	Places    []shellcmd.Place // further ones, which need SamePaths
 	// Project sends the working directory without what Git ignores. It needs SamePaths.
 	Project    bool
-	ProjectAll bool     // it also sends what Git ignores and .git, but no credentials
+	ProjectAll bool     // it also sends what Git ignores and .git
 	NamesHome  bool     // the commands may name the project by a path from their home directory
 	Omit       []string // local files that are no part of the project
 	// ProjectList is a local file for the names of the project's files. It is read if the run Resumes.
@@ -91,6 +91,8 @@ type Layout struct {
 	Returns []Path
 	// Logs are files that the node writes for the command. The task's directory has room for them, but they get no place.
 	Logs []Path
+
+	withheld []withheldMatch // of the patterns among Extra
 }
 
 // Layout resolves the files of a job.
@@ -109,7 +111,7 @@ func (r *Rules) Layout(j parallel.Job) (*Layout, error) {
 	}
 	var err error
 	if l.Extra, err = resolve(r.Transfer, &j, &l.Job); err == nil {
-		l.Extra, err = expand(l.Extra)
+		l.Extra, l.withheld, err = expand(l.Extra)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("--transferfile: %w", err)
@@ -178,8 +180,9 @@ func resolve(patterns []Pattern, local, remote *parallel.Job) ([]Path, error) {
 	return out, nil
 }
 
-// expand replaces each path that is a pattern, and not the name of a file, with its matches.
-func expand(paths []Path) (out []Path, err error) {
+// expand replaces each path that is a pattern, and not the name of a file, with its matches. It sets aside those
+// that are credentials.
+func expand(paths []Path) (out []Path, withheld []withheldMatch, err error) {
 	for _, p := range paths {
 		remote := shellcmd.ParseReturn("", p.Remote)
 		local, isPattern := strings.CutSuffix(p.Local, remote.Glob)
@@ -193,16 +196,24 @@ func expand(paths []Path) (out []Path, err error) {
 		}
 		names, err := doublestar.Glob(os.DirFS(local+"."), path.Clean(remote.Glob), options...)
 		if err != nil && !errors.Is(err, doublestar.ErrBadPattern) {
-			return nil, fmt.Errorf("expanding %q: %w", p.Local, err)
+			return nil, nil, fmt.Errorf("expanding %q: %w", p.Local, err)
 		}
 		if len(names) == 0 {
-			return nil, fmt.Errorf("%q is neither a file nor a pattern that matches one: %w", p.Local, fs.ErrNotExist)
+			return nil, nil, fmt.Errorf("%q is neither a file nor a pattern that matches one: %w", p.Local, fs.ErrNotExist)
 		}
 		for _, name := range names {
-			out = append(out, Path{local + name, remote.Base + name})
+			match, reason := Path{local + name, remote.Base + name}, ""
+			if info, err := os.Stat(match.Local); err == nil {
+				reason = reasonToWithhold(match.Local, info)
+			}
+			if reason == "" {
+				out = append(out, match)
+			} else {
+				withheld = append(withheld, withheldMatch{match, reason})
+			}
 		}
 	}
-	return out, nil
+	return out, withheld, nil
 }
 
 // remotePath returns the command's path for a file that an option names.

@@ -69,16 +69,7 @@ func (l *listing) followLink(name string, e *entry, below string) bool {
 	case l.links:
 		e.link = innerLink(e.local, below)
 	}
-	l.checkLinked(*e)
 	return true
-}
-
-// checkLinked warns if an entry is a copy of a file of secrets that has another name.
-func (l *listing) checkLinked(e entry) {
-	isCopy := e.link == "" && e.info.Mode().IsRegular()
-	if isCopy && !project.IsSecretsFile(filepath.Base(e.local)) && project.IsSecretsFile(filepath.Base(project.Physical(e.local))) {
-		l.private(e.local, linkedSecrets)
-	}
 }
 
 // innerLink returns the direct path from a link in the directory below to what it leads to, if that is sent

@@ -70,13 +70,13 @@ func TestLinksIntoTheProject(t *testing.T) {
 			t.Errorf("%s: the warnings %q lack the ignored link", c.base, warnings)
 		}
 		hasSecrets := c.sent == "project/.env"
-		if !strings.HasSuffix(note, c.note) || slices.Contains(set.names, "project/.env") != hasSecrets || (warnings != "") != hasSecrets {
+		if !strings.HasSuffix(note, c.note) || slices.Contains(set.names, "project/.env") != hasSecrets || warnings != "" {
 			t.Errorf("%s: sent %q with %q and %q", c.base, set.names, note, warnings)
 		}
 	}
 	for _, arg := range []string{".env", "app/absolute"} {
 		own, warnings, note := packProject(t, Rules{Sharer: &lister{}}, Path{arg, arg})
-		if !slices.Equal(own, []string{"project/.env"}) || strings.Contains(note, "[.env]") || !strings.Contains(warnings, "--secret") {
+		if !slices.Equal(own, []string{"project/.env"}) || strings.Contains(note, "[.env]") || !strings.Contains(note, "also sending .env") {
 			t.Errorf("the argument %s: sent %q with %q and %q", arg, own, note, warnings)
 		}
 	}

@@ -48,7 +48,7 @@ type listing struct {
 	entries map[string]entry
 	skipped func(local string, mode fs.FileMode)
 	warn    func(local, problem string)
-	private func(local string, kind privateKind)
+	isNamed func(local string) bool // reports whether the user has named a path for every command
 }
 
 func (l *listing) name(remote string) string { return path.Join(l.dir, remote) }
@@ -88,6 +88,7 @@ func (l *listing) addLayout(base []Path, layout *Layout) error {
 	for _, p := range layout.Returns {
 		l.addDetours(p.Remote)
 	}
+	l.reportMatches(layout.withheld)
 	return err
 }
 
@@ -115,7 +116,6 @@ func (l *listing) add(p Path, implied *gitignore.Rules) error {
 		return err
 	}
 	e := entry{local: p.Local, info: info, link: link, implied: implied}
-	l.checkLinked(e)
 	return l.addTree(l.name(p.Remote), e, ".")
 }
 
@@ -154,7 +154,7 @@ func (l *listing) addTree(name string, e entry, below string) error {
 	case e.link != "" && e.info.IsDir():
 		maps.DeleteFunc(l.entries, func(other string, _ entry) bool { return strings.HasPrefix(other, name+"/") })
 	}
-	if err := l.project.sanitize(&e); err != nil {
+	if err := l.sanitize(&e); err != nil {
 		return err
 	}
 	l.entries[name] = e
@@ -164,9 +164,7 @@ func (l *listing) addTree(name string, e entry, below string) error {
 	if l.project != nil && !e.inProject && e.link == "" {
 		l.project.noteNamed(e.local)
 	}
-	if kind := l.warningFor(e, below == "."); kind != "" {
-		l.private(e.local, kind)
-	}
+	l.checkEnvironment(e)
 	if !e.info.IsDir() || e.link != "" {
 		return refuseKey(e.local) // before any file is read, since those of a running node come and go
 	}
@@ -200,7 +198,7 @@ func (l *listing) addChildren(name string, e entry, below string) error {
 		case child.link == "" && !c.IsDir() && !c.Info.Mode().IsRegular(): // a device, a pipe or a socket
 			l.skipped(local, c.Type)
 		case l.isBundle(child) || c.Name == project.BackupDir: // copying the bundle into itself would never end
-		case l.project.withholds(child):
+		case l.withholds(name+"/"+c.Name, child):
 		default:
 			if err := l.addChild(name+"/"+c.Name, child, path.Join(below, c.Name), e.implied); err != nil {
 				return err

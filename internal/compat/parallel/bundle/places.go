@@ -43,7 +43,8 @@ func Marked(name string) (local, remote string) {
 // addAbsolute adds a base path or pattern that also appears at its absolute path.
 func (b *Bundle) addAbsolute(r *Rules, local string) error {
 	_, remote := Marked(local)
-	paths, err := expand([]Path{{path.Clean(local), remote}})
+	paths, withheld, err := expand([]Path{{path.Clean(local), remote}})
+	b.withheld = append(b.withheld, withheld...)
 	for _, p := range paths {
 		same := Path{p.Local, project.FromDir(b.dir, p.Local)}
 		switch {

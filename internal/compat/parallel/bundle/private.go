@@ -1,90 +1,70 @@
 package bundle
 
 import (
-	"fmt"
-	"io/fs"
 	"os"
-	"path/filepath"
-	"slices"
 
+	"github.com/meshnode/meshnode/internal/core/data/credfile"
+	"github.com/meshnode/meshnode/internal/core/net/mesh/datadir"
 	"github.com/meshnode/meshnode/internal/frontend/project"
+	"github.com/meshnode/meshnode/protocol"
 )
 
-// privateKind is a kind of entry that a directory often holds and that its owner rarely means to send. Its
-// value says what the entry is, and what to do about it.
-type privateKind string
+// A credential is sent only if the user names it. Neither its directory nor a pattern does that.
 
-const (
-	secretsFile   privateKind = "which often holds secrets; leave it out with --project, and pass secrets with --secret"
-	namedSecrets  privateKind = "which often holds secrets, and is sent because it was named; pass secrets with --secret"
-	linkedSecrets privateKind = "a link to a file that often holds secrets; pass secrets with --secret"
-	credentials   privateKind = "which looks like a credential; --project=all leaves those out, and --secret passes secrets"
-	ownerOnly     privateKind = "which only its owner can read here; if it is private, name only the other files"
-	gitHistory    privateKind = "which holds the history of a repository; leave it out with --project"
-	environment   privateKind = "an environment that will not work as a plain copy; send it with --project or --python-env instead"
-)
-
-// maxPrivateWarnings bounds the warnings about each kind.
-const maxPrivateWarnings = 5
-
-// privateKindOf returns the kind of a local entry, or "" for an ordinary one.
-func privateKindOf(local string, info fs.FileInfo) privateKind {
-	switch name := filepath.Base(local); {
-	case name == ".git":
-		return gitHistory
-	case info.IsDir() && project.IsEnvironment(local):
-		return environment
-	case !info.IsDir() && project.IsSecretsFile(name):
-		return secretsFile
-	}
-	return ""
-}
-
-// warningFor returns the kind of warning that an entry deserves when it is sent, or "". A user who names a private
-// entry means it, but a named environment still fails to work, and a project promises to leave secrets out.
-func (l *listing) warningFor(e entry, isNamed bool) privateKind {
-	if e.inProject && l.project.All { // the scan has decided
-		return ""
-	}
-	switch kind := privateKindOf(e.local, e.info); {
-	case kind == secretsFile && l.project != nil && e.link == "":
-		return namedSecrets
-	case kind == secretsFile && l.project != nil:
-		return ""
-	case kind == environment, kind != "" && !isNamed:
-		return kind
-	case e.link != "", isNamed && l.project == nil, project.InRepository(e.local):
-		return ""
-	}
-
-	switch isCredential := project.IsEvidentCredential(e.local, e.info); {
-	case isCredential && isNamed:
-		return namedSecrets
-	case isCredential:
-		return credentials
-	case !isNamed && !e.inProject && isSingledOut(e):
-		return ownerOnly
-	}
-	return ""
-}
-
-// isSingledOut reports whether only its owner can read a file, unlike its directory. With a strict umask, a mode
-// says nothing. Neither does that of a program, because chmod 700 is a common way to make one executable.
-func isSingledOut(e entry) bool {
-	isProgram := e.info.Mode()&0o100 != 0
-	if e.info.IsDir() || isProgram || !project.IsOwnerOnly(e.info) {
+// withholds reports whether an entry that the user has not named stays behind, and tells the user. Name is its name
+// in the listing.
+func (l *listing) withholds(name string, e entry) bool {
+	switch {
+	case e.inProject: // the scan has decided
+		return false
+	case project.InRepository(e.local):
+		return !project.IsKnownToGit(e.local)
+	case e.link != "": // its target is judged by itself
 		return false
 	}
-	parent, err := os.Stat(filepath.Dir(e.local))
-	return err == nil && !project.IsOwnerOnly(parent)
+	reason := reasonToWithhold(e.local, e.info)
+	if reason != "" {
+		l.leaveOut(name, e.local, protocol.OmitCredentials, "it "+reason)
+	}
+	return reason != ""
 }
 
-// warnPrivate warns about an entry that is sent.
-func (b *Bundle) warnPrivate(local string, kind privateKind) {
-	local = filepath.Clean(local)
-	if slices.Contains(b.private[kind], local) || len(b.private[kind]) == maxPrivateWarnings {
-		return
+// reasonToWithhold is credfile.Reason, except for a node's key. refuseKey stops at that, because the rest of the
+// node's directory is private too.
+func reasonToWithhold(local string, info os.FileInfo) string {
+	if datadir.IsKey(local) {
+		return ""
 	}
-	b.private[kind] = append(b.private[kind], local)
-	b.warn(fmt.Sprintf("every member of the mesh can read the files that are sent, including %q, %s", local, kind))
+	return credfile.Reason(local, info)
+}
+
+// withheldMatch is a match of a pattern that stays behind.
+type withheldMatch struct {
+	Path
+	reason string
+}
+
+// reportMatches tells the user about withheld matches. It must follow the entries that the user has named.
+func (l *listing) reportMatches(matches []withheldMatch) {
+	for _, m := range matches {
+		l.leaveOut(l.name(m.Remote), m.Local, protocol.OmitCredentials, "it "+m.reason)
+	}
+}
+
+// leaveOut reports an entry that is not sent, unless it is sent for another reason. Why follows "because".
+func (l *listing) leaveOut(name, local string, kind protocol.OmissionKind, why string) {
+	switch _, isSent := l.entries[name]; {
+	case isSent, l.isNamed(local):
+	case l.project != nil:
+		l.project.reasons[project.FromDir(l.project.Dir, local)] = kind
+	default:
+		l.warn(local, "is not sent, because "+why+"; --file sends it")
+	}
+}
+
+// checkEnvironment warns about an environment that is sent as a plain directory.
+func (l *listing) checkEnvironment(e entry) {
+	if !e.inProject && e.info.IsDir() && project.IsEnvironment(e.local) {
+		l.warn(e.local, "is an environment that will not work as a plain copy; send it with --project or --python-env instead")
+	}
 }

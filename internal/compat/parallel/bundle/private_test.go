@@ -4,40 +4,35 @@ import (
 	"io"
 	"regexp"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/meshnode/meshnode/internal/core/data/bundlefile"
-	"github.com/meshnode/meshnode/internal/core/task/shellcmd"
 )
 
-func TestPrivateEntriesAreSentWithAWarning(t *testing.T) {
-	top := enterProject(t, "project/.env", "project/.env.example", "project/.git/HEAD", "project/.venv/pyvenv.cfg",
-		"project/app/.env.local", "project/app/tools/conda-meta/history")
-	quoted := regexp.MustCompile(`including "(.*)",`)
-	for _, c := range []struct {
-		path string
-		want []string
-	}{
-		{".", []string{".env", ".git", ".venv", "app/.env.local", "app/tools"}},
-		{"app", []string{"app/.env.local", "app/tools"}},
-		{".venv", []string{".venv"}},
-		{".env", nil},
-		{".git", nil},
+func TestCredentialsAreSentOnlyIfNamed(t *testing.T) {
+	top := enterProject(t, "project/.env", "project/.env.example", "project/.git/HEAD", "project/.git/hooks/push",
+		"project/.venv/pyvenv.cfg", "project/app/credentials.json", "project/app/rows.json")
+	quoted := regexp.MustCompile(`^"(.*?)"`)
+	for _, c := range []struct{ named, sent, warned string }{
+		{".", ".env.example .git/HEAD .venv/pyvenv.cfg app/rows.json f", ".env .venv app/credentials.json"},
+		{"app", "app/rows.json", "app/credentials.json"},
+		{"app/*.json", "app/rows.json", "app/credentials.json"},
+		{"app app/credentials.json", "app/credentials.json app/rows.json", ""},
+		{".env", ".env", ""},
 	} {
-		for _, r := range []Rules{{Base: []string{c.path}, Sharer: &lister{}}, {Base: []string{c.path}}, {}} {
-			var got []string
-			r.Dir, r.Identify = top+"/project", true
-			b, err := New(bundlefile.NewEncoder(io.Discard), &r, nil, func(text string) { got = append(got, quoted.FindStringSubmatch(text)[1]) })
-			if err != nil {
-				t.Fatal(err)
-			}
-			p, err := b.Pack(&shellcmd.Command{}, &Layout{Args: []Path{{c.path, c.path}}}, nil)
-			if err != nil || !slices.Equal(got, c.want) {
-				t.Fatalf("%s: warned about %q, %v; want %q", c.path, got, err, c.want)
-			}
-			if _, sent := p.Input("project/.env"); c.path == "." && !sent {
-				t.Error(".env is not sent")
-			}
+		var sent, warned []string
+		r := Rules{Dir: top + "/project", Base: strings.Fields(c.named), DryRun: true}
+		warn := func(text string) { warned = append(warned, quoted.FindStringSubmatch(text)[1]) }
+		b, err := New(bundlefile.NewEncoder(io.Discard), &r, nil, warn)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, f := range b.SharedFiles() {
+			sent = append(sent, f.Name)
+		}
+		if !slices.Equal(sent, strings.Fields(c.sent)) || !slices.Equal(warned, strings.Fields(c.warned)) {
+			t.Errorf("%s: sent %q, and warned about %q", c.named, sent, warned)
 		}
 	}
 }

@@ -5,8 +5,8 @@ import (
 	"os"
 	"path"
 	"slices"
+	"strings"
 
-	"github.com/meshnode/meshnode/internal/core/net/mesh/datadir"
 	"github.com/meshnode/meshnode/internal/frontend/project"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -44,21 +44,6 @@ func (p *projectFiles) ignoredLinks() (names []string) {
 	return names
 }
 
-// withholds reports whether an entry of a named directory stays behind. P may be nil.
-func (p *projectFiles) withholds(e entry) bool {
-	if p == nil || e.inProject {
-		return false
-	}
-	if project.InRepository(e.local) {
-		return !project.IsKnownToGit(e.local)
-	}
-	if !p.All || !project.IsCredential(e.local, e.info) || datadir.IsKey(e.local) { // refuseKey stops at a node's directory
-		return false
-	}
-	p.reasons[project.FromDir(p.Dir, e.local)] = protocol.OmitCredentials
-	return true
-}
-
 // addProject adds the working directory, if the listing has a project.
 func (l *listing) addProject() error {
 	if l.project == nil {
@@ -85,15 +70,21 @@ func (p *projectFiles) noteNamed(local string) {
 	p.named[name] = true
 }
 
-// sanitize replaces the content of a repository's file if that may hold credentials. P may be nil.
-func (p *projectFiles) sanitize(e *entry) error {
-	if p == nil || e.link != "" || e.info.IsDir() {
+// sanitize replaces the content of a repository's file if that may hold credentials.
+func (l *listing) sanitize(e *entry) error {
+	if e.link != "" || e.info.IsDir() {
 		return nil
 	}
 	text, settings, err := project.Sanitize(e.local, e.info)
 	e.text = text
+	if l.project == nil {
+		if len(settings) > 0 {
+			l.warn(e.local, "is sent without these settings, or the logins in them: "+strings.Join(settings, ", "))
+		}
+		return err
+	}
 	for _, name := range settings {
-		p.gitSettings[name] = true
+		l.project.gitSettings[name] = true
 	}
 	return err
 }

@@ -38,6 +38,9 @@ func (b *Bundle) ProjectNote() string {
 	if len(p.named) > 0 {
 		note += "; also sending " + quantity.JoinUpTo(slices.Sorted(maps.Keys(p.named)), ", ", maxNamedOmissions) + ", as named"
 	}
+	if !p.named[project.GitDir] {
+		note = strings.Join(slices.Concat([]string{note}, p.Notes), "; ")
+	}
 	if p.hasGitFile() && project.UsesLFS(p.Dir) {
 		note += "; Git LFS is not sent, so git may see its files as modified there"
 	}

@@ -35,8 +35,8 @@ func InTree(name string) bool {
 // HasMatches reports whether a name is a pattern that matches local files.
 func HasMatches(name string) bool {
 	local, remote := Marked(name)
-	paths, err := expand([]Path{{local, remote}})
-	return err == nil && slices.ContainsFunc(paths, func(p Path) bool { return isPresent(p.Local) })
+	paths, withheld, _ := expand([]Path{{local, remote}}) // an error leaves both empty
+	return len(withheld) > 0 || slices.ContainsFunc(paths, func(p Path) bool { return isPresent(p.Local) })
 }
 
 // share lists the files that every command gets, and stores them as a file set if that is possible.
@@ -65,11 +65,12 @@ func (b *Bundle) share(r *Rules) error {
 		if err != nil {
 			return err
 		}
-		paths, err := expand([]Path{{local, remote}})
+		paths, withheld, err := expand([]Path{{local, remote}})
 		if err != nil {
 			return err
 		}
 		b.base = append(b.base, paths...)
+		b.withheld = append(b.withheld, withheld...)
 	}
 	set := b.newListing(workDir(b.dir, b.roots()), fileset.MaxEntries)
 	set.links = true
@@ -83,6 +84,7 @@ func (b *Bundle) share(r *Rules) error {
 	if err := set.addImplied(r.Implied); err != nil {
 		return err
 	}
+	set.reportMatches(b.withheld)
 	for remote, f := range stored {
 		if _, taken := set.entries[set.name(remote)]; taken {
 			return fmt.Errorf("the command would see both a local file and one from the shared tree or a URL as %q", remote)

@@ -14,10 +14,14 @@ import (
 	"unicode/utf8"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/base/fanout"
+	"github.com/meshnode/meshnode/internal/base/quantity"
 	"github.com/meshnode/meshnode/internal/core/data/content"
+	"github.com/meshnode/meshnode/internal/core/data/credfile"
 	"github.com/meshnode/meshnode/internal/core/data/meshfs/namespace"
 	"github.com/meshnode/meshnode/internal/core/data/pins"
+	"github.com/meshnode/meshnode/internal/core/net/mesh/datadir"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage"
 )
@@ -47,8 +51,33 @@ func (t *Tree) Put(ctx context.Context, local, name string, o api.PutOptions, pr
 	if err = p.scan(ctx, local, clean); err == nil {
 		err = p.run(ctx)
 	}
+	if err == nil && len(p.withheld) > 0 {
+		err = WithheldError(p.withheld...)
+	}
 	p.done.OnlyPortable = p.onlyPortable.Load()
 	return p.done, err
+}
+
+// maxNamedWithheld bounds the credentials that an error names.
+const maxNamedWithheld = 20
+
+// Withheld describes an entry of a local directory that a put leaves out, or returns "". A node's key is not among
+// those, because it fails the whole put.
+func Withheld(local string) string {
+	info, err := os.Lstat(local)
+	if err != nil || info.Mode().Type() == fs.ModeSymlink || datadir.IsKey(local) { // a link is stored without content
+		return ""
+	}
+	if reason := credfile.Reason(local, info); reason != "" {
+		return local + " " + reason
+	}
+	return ""
+}
+
+// WithheldError returns the api.ErrInput of a put that has left out entries, given their descriptions from Withheld.
+func WithheldError(entries ...string) error {
+	return cause.Reword(api.ErrInput, "left out what every member could read: "+quantity.JoinUpTo(entries, ", ", maxNamedWithheld)+
+		"; the rest is stored. To share such an entry, put it by its own name")
 }
 
 // upload is one call of Put.
@@ -57,6 +86,7 @@ type upload struct {
 	o        api.PutOptions
 	progress api.Progress
 	sources  []source
+	withheld []string        // see Withheld
 	created  map[string]bool // directories that this upload made
 	total    int64           // bytes
 	imported int64           // bytes
@@ -94,12 +124,30 @@ func (p *upload) scan(ctx context.Context, local, clean string) error {
 		if below = filepath.ToSlash(below); below != "." {
 			s.depth = 1 + strings.Count(below, "/")
 		}
+		if s.depth > 0 && p.withholds(at) {
+			if d.IsDir() {
+				return fs.SkipDir
+			}
+			return nil
+		}
 		before := p.total
 		s.info, err = p.describe(at, d, path.Join(clean, below))
 		s.size = p.total - before
 		p.sources = append(p.sources, s)
 		return err
 	})
+}
+
+// withholds reports whether an entry of a directory is left out, and records that.
+func (p *upload) withholds(local string) bool {
+	if p.o.WithCredentials {
+		return false
+	}
+	description := Withheld(local)
+	if description != "" {
+		p.withheld = append(p.withheld, description)
+	}
+	return description != ""
 }
 
 // describe returns the entry that the local path at becomes.

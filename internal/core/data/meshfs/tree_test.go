@@ -175,6 +175,22 @@ func TestEditRestoresItsDirectory(t *testing.T) {
 	}
 }
 
+func TestPutLeavesOutCredentials(t *testing.T) {
+	tree, ctx, from := newTree(t), t.Context(), t.TempDir()
+	for _, name := range []string{"rows.csv", ".env"} {
+		check(t, os.WriteFile(filepath.Join(from, name), []byte("1"), 0o644))
+	}
+	done, err := tree.Put(ctx, from, "/in", api.PutOptions{}, nil)
+	if !errors.Is(err, api.ErrInput) || !strings.Contains(err.Error(), ".env may hold credentials") || done.Files != 1 {
+		t.Errorf("a directory: got %+v, %v", done, err)
+	}
+	_, err = tree.Put(ctx, filepath.Join(from, ".env"), "/in/.env", api.PutOptions{}, nil) // it would fail if that existed
+	check(t, err)
+	if done, err := tree.Put(ctx, from, "/all", api.PutOptions{WithCredentials: true}, nil); err != nil || done.Files != 2 {
+		t.Errorf("with credentials: got %+v, %v", done, err)
+	}
+}
+
 func TestPutAndGet(t *testing.T) {
 	tree, ctx, from, to := newTree(t), t.Context(), t.TempDir(), filepath.Join(t.TempDir(), "copy")
 	modified := time.Date(2020, 1, 2, 3, 4, 5, 0, time.UTC)
