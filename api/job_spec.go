@@ -81,16 +81,19 @@ type JobSpec struct {
 	// Schedule gives the scripts their earliest start times. If it repeats, the job must have one script.
 	Schedule protocol.Schedule `json:"schedule,omitzero"`
 	// Env lists environment variables for the job's programs, as NAME=VALUE. Names that begin with
-	// MESHNODE_ are reserved for the variables that the mesh sets.
+	// MESHNODE_ are reserved for the variables that the mesh sets. They are encrypted like SealedEnv.
 	Env []string `json:"env,omitempty"`
+	// Unsealed names those of Env that stay in clear text, because they say nothing about the user. A job that has only
+	// such variables needs no key, and any member can retry it.
+	Unsealed []string `json:"unsealed,omitempty"`
 	// Secrets names secrets of this node, which the job's programs receive as environment variables.
 	// They are encrypted to the live nodes that can run the job, and only those run its programs.
 	Secrets []string `json:"secrets,omitempty"`
-	// SealedEnv lists variables, as NAME=VALUE, that are encrypted like Secrets. Logs omit only the
-	// values that look like credentials. Env and Secrets override them. If the job has neither Secrets nor such
-	// values, any node that meets its requirements can decrypt them and run it, even one that joins later.
+	// SealedEnv lists further variables, as NAME=VALUE, which Env and Secrets override. Only the machines of the job's
+	// owner and the nodes that meet its requirements can decrypt them. Unless the job has Secrets, that includes nodes
+	// that join later. Logs omit only the values that look like credentials.
 	SealedEnv []string `json:"sealed_env,omitempty"`
-	// ShareSealedEnv also encrypts SealedEnv to every member that may submit jobs, so that each of them can retry the
+	// ShareSealedEnv also encrypts the variables to every member that may submit jobs, so that each of them can retry the
 	// job, and thereby read the variables. It has no effect if the job has Secrets or values that look like credentials.
 	ShareSealedEnv bool `json:"share_sealed_env,omitempty"`
 	// LeftOut names what the submitter has, and does not send. Every member can read it.

@@ -17,8 +17,11 @@ const (
 	// LevelAttempts is the lowest Manifest.Level whose job delays attempts and blames nodes.
 	LevelAttempts Level = 2
 
+	// LevelSealing is the lowest level at which a node takes sealed variables of any name and size, also with Policy.Memo.
+	LevelSealing Level = 4
+
 	// CurrentLevel is that of this release. Every member has at least level 3, which is that of 0.6.0.
-	CurrentLevel Level = 3
+	CurrentLevel Level = 4
 )
 
 // labelPreemption is the only sign that some stored jobs are preemptible; see Manifest.Preemptible.

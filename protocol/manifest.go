@@ -57,7 +57,7 @@ type Manifest struct {
 	Limits    Limits   `cbor:"limits"`
 	Policy    Policy   `cbor:"policy"`
 	Require   Require  `cbor:"require"`
-	Env       []string `cbor:"env,omitempty"` // NAME=VALUE, for every program
+	Env       []string `cbor:"env,omitempty"` // NAME=VALUE, for every program; unlike those in Secrets, in clear text
 	Access    Access   `cbor:"access,omitzero"`
 	Ranks     Ranks    `cbor:"ranks,omitzero"`
 	Service   Service  `cbor:"service,omitzero"`
@@ -223,7 +223,7 @@ func readManifest(body []byte) (Manifest, error) {
 }
 
 func (m *Manifest) check() error {
-	if err := cmp.Or(m.Policy.check(), m.Require.Check(), checkEnv(m.Env), m.Secrets.check(), m.LeftOut.check()); err != nil {
+	if err := cmp.Or(m.Policy.check(), m.Require.Check(), CheckEnv(m.Env), m.Secrets.check(), m.LeftOut.check()); err != nil {
 		return err
 	}
 	if err := cmp.Or(m.checkRanks(), m.checkService(), m.checkSchedule(), m.checkConditions()); err != nil {
@@ -233,7 +233,7 @@ func (m *Manifest) check() error {
 		return err
 	}
 	switch parts := cmp.Or(m.checkChosen(), m.checkContent(), m.checkBatch(), m.checkStored(), m.checkMounts()); {
-	case m.Secrets != nil && m.Policy.Memo:
+	case m.Secrets != nil && len(m.Secrets.Stored()) > 0 && m.Policy.Memo:
 		return errors.New("results that depend on secrets cannot be reused")
 	case m.Policy.Verifies() && m.Mode != Strict:
 		return fmt.Errorf("only a job in the mode %s can be verified", Strict)

@@ -186,8 +186,8 @@ func (p Policy) CheckVerification() error {
 	return nil
 }
 
-// checkEnv validates the form and size of environment variables.
-func checkEnv(env []string) error {
+// CheckEnv returns an error unless env can be Manifest.Env.
+func CheckEnv(env []string) error {
 	size := 0
 	names := map[string]bool{}
 	for _, e := range env {

@@ -37,7 +37,7 @@ type Secrets struct {
 	// Env means that the envelope also holds variables, whose names are not in the manifest. The job
 	// then requires LabelSealedEnv.
 	Env bool `cbor:"4,keyasint,omitempty"`
-	// Ordinary means that the envelope holds only variables that do not look like credentials.
+	// Ordinary means that the envelope holds only variables. In a job of 0.6.0, none of them looks like a credential.
 	Ordinary bool `cbor:"5,keyasint,omitempty"`
 	// Follows lets a node that can open the envelope pass its key on to any node that meets the job's requirements.
 	// It requires Ordinary. It needs no version, because a node that ignores it uses only the Recipients.
@@ -46,6 +46,8 @@ type Secrets struct {
 	// that they pass its key on to later ones. Any of them may retry the job. It needs no version, because a node that
 	// ignores it only refuses that retry.
 	Shared bool `cbor:"7,keyasint,omitempty"`
+	// Credentials means that some variables of an Ordinary envelope look like credentials.
+	Credentials bool `cbor:"8,keyasint,omitempty"`
 }
 
 // KeyFollows reports whether nodes other than the Recipients may get the envelope's key. The receiver may be nil.
@@ -65,7 +67,7 @@ func (s *Secrets) Stored() []string {
 }
 
 // HasCredentials reports whether the job's programs get a value that must not leak. The receiver may be nil.
-func (s *Secrets) HasCredentials() bool { return s != nil && !s.Ordinary }
+func (s *Secrets) HasCredentials() bool { return s != nil && (!s.Ordinary || s.Credentials) }
 
 func (s *Secrets) check() error {
 	if s == nil {
@@ -77,7 +79,7 @@ func (s *Secrets) check() error {
 		return errors.New("the description of the job's secrets is out of bounds")
 	}
 	if s.Follows && (!s.Ordinary || len(s.Stored()) > 0) {
-		return errors.New("the key of secrets and credentials must not be passed on")
+		return errors.New("the key of secrets must not be passed on")
 	}
 	for _, name := range s.Names {
 		if err := CheckSecretName(name); err != nil {
@@ -136,7 +138,23 @@ func CheckSecrets(secrets []Secret) error {
 	return nil
 }
 
-// CheckSealedEnv returns an error unless env can be the sealed variables of a job. The error quotes
+// CheckEnvelopeEnv returns an error unless a node of LevelSealing accepts env as the variables in an envelope. Those are
+// what CheckSealedEnv and CheckEnv accept, together.
+func CheckEnvelopeEnv(env []string) error {
+	size := 0
+	for _, pair := range env {
+		if name, _, hasValue := strings.Cut(pair, "="); !hasValue || name == "" || strings.ContainsRune(pair, 0) {
+			return errors.New("a sealed variable must be NAME=VALUE")
+		}
+		size += len(pair)
+	}
+	if limit := MaxSealedEnv + MaxEnvBytes; size > limit {
+		return fmt.Errorf("the sealed variables exceed the limit of %d KiB in total", limit>>10)
+	}
+	return nil
+}
+
+// CheckSealedEnv returns an error unless every node accepts env as the sealed variables of a job. The error quotes
 // no value.
 func CheckSealedEnv(env []string) error {
 	size := 0

@@ -42,10 +42,10 @@ func TestDrainNamesTheJobsThatItBlocks(t *testing.T) {
 	cfg := testnet.Config{Nodes: 3, Absent: map[int]bool{2: true}}
 	withVariablesMesh(t, cfg, []int{1, 2}, func(t *testing.T, m *variablesMesh) {
 		m.submit("ordinary")
-		job := m.submit("with a credential", "API_TOKEN=made-up-123456")
+		job := m.submit("with a secret", "LOGIN")
 		m.start(2, testnet.LoseDisk)
 		m.overlap()
-		want := node.BlockedJob{Job: job, Name: "with a credential"}
+		want := node.BlockedJob{Job: job, Name: "with a secret"}
 		if blocked := m.drain(1); blocked == nil || blocked.Count != 1 || blocked.Jobs[0] != want {
 			t.Errorf("the drain blocks %+v, want %+v", blocked, want)
 		}

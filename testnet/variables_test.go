@@ -43,10 +43,17 @@ func withVariablesMesh(t *testing.T, cfg testnet.Config, workers []int, f func(t
 	})
 }
 
-func (m *variablesMesh) submit(name string, env ...string) protocol.CID {
+// submit submits a job that has RATE and a credential as variables, and the named secrets.
+func (m *variablesMesh) submit(name string, secrets ...string) protocol.CID {
 	m.t.Helper()
+	for _, secret := range secrets {
+		if err := m.Node(0).Secrets().Set(secret, "made-up-654321"); err != nil {
+			m.t.Fatal(err)
+		}
+	}
 	path, _, _ := numbers(m.t, 1)
-	spec := node.JobSpec{Name: name, Map: function("rate"), Inputs: []string{path}, SealedEnv: append(env, "RATE=0.5")}
+	spec := node.JobSpec{Name: name, Map: function("rate"), Inputs: []string{path}, Secrets: secrets}
+	spec.Env = []string{"API_TOKEN=made-up-123456", "RATE=0.5"}
 	spec.Require.Labels = []string{"worker"}
 	spec.Policy.WaitForNode = true
 	job, err := m.Node(0).Submit(m.t.Context(), spec, nil)
@@ -112,7 +119,7 @@ func TestVariablesOutliveEveryServer(t *testing.T) {
 	cfg := testnet.Config{Nodes: 4, Absent: map[int]bool{2: true, 3: true}}
 	withVariablesMesh(t, cfg, []int{1, 2, 3}, func(t *testing.T, m *variablesMesh) {
 		job := m.submit("ordinary")
-		withToken := m.submit("with a credential", "API_TOKEN=made-up-123456")
+		withToken := m.submit("with a secret", "LOGIN")
 		m.Kill(0)
 
 		m.start(2, testnet.LoseDisk)
@@ -128,5 +135,34 @@ func TestVariablesOutliveEveryServer(t *testing.T) {
 		m.start(3, testnet.KeepDisk)
 		m.wantRate(3, job)
 		m.awaitReason(3, withToken, "not encrypted to it")
+	})
+}
+
+// TestMemoIsKeyedBySealedVariables also has a name that only nodes of protocol.LevelSealing take in an envelope.
+func TestMemoIsKeyedBySealedVariables(t *testing.T) {
+	withVariablesMesh(t, testnet.Config{Nodes: 2}, nil, func(t *testing.T, m *variablesMesh) {
+		path, _, _ := numbers(t, 1)
+		run := func(rate string) {
+			t.Helper()
+			spec := node.JobSpec{Map: function("rate"), Inputs: []string{path}, Mode: protocol.Strict, Env: []string{"a.b=c", "RATE=" + rate}}
+			spec.Policy.Memo = true
+			job, err := m.Node(0).Submit(t.Context(), spec, nil)
+			if err != nil {
+				t.Fatal(err)
+			}
+			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+			defer cancel()
+			if got, _ := finish(t, ctx, m.Node(0), job); got != rate+"\n" {
+				t.Errorf("the job with the rate %s printed %q", rate, got)
+			}
+			time.Sleep(10 * time.Second) // for the memo to be written
+		}
+
+		m.gate = make(chan struct{}, 2)
+		m.gate <- struct{}{}
+		run("0.5")
+		run("0.5") // the gate would stop a second run of the function
+		close(m.gate)
+		run("0.25")
 	})
 }

@@ -64,7 +64,7 @@ func namedVariablesTravel(t *testing.T, a, b *process) {
 		{[]string{"--python-env", venv, "show {} | cat"}, "x=7", ""}, // its launcher runs in sh, which may drop functions
 		{append(most, "show {}; env | grep -c '^V[0-9]'"), "x=7\n256", ""},
 		{[]string{"echo {}=$TEST_TOKEN"}, "x=", "--secret TEST_TOKEN"},
-		{[]string{"--env", "TEST_TOKEN", "echo {}=$TEST_TOKEN"}, "x=correct-horse", "in clear text"},
+		{[]string{"--env", "TEST_TOKEN", "echo {}=$TEST_TOKEN"}, "x=correct-horse", ""},
 		{[]string{"--env", "_", "env | grep ^TEST_ | sort; : {}"}, "TEST_DEPTH=7\nTEST_OTHER=8", "TEST_TOKEN"},
 	} {
 		args := append(append([]string{"each"}, c.args...), ":::", "x")
@@ -74,36 +74,36 @@ func namedVariablesTravel(t *testing.T, a, b *process) {
 	}
 
 	job := b.expect(dir, 3, "", "submit", "--wait", "--parsable", "--", "echo depth $TEST_DEPTH; exit 3")
-	for _, other := range []*process{a, b} { // the second retry needs the first to have shared the variable again
-		job = other.expect(dir, 1, "", "job", "retry", "--wait", job)
-		if logs := other.must("job", "logs", job); !strings.Contains(logs, "depth 7\n") {
-			t.Errorf("the retry from %s logged:\n%s", other.name, logs)
-		}
+	a.expect(dir, 1, "retry it there", "job", "retry", job)
+	job = b.expect(dir, 1, "", "job", "retry", "--wait", job)
+	if logs := b.must("job", "logs", job); !strings.Contains(logs, "depth 7\n") {
+		t.Errorf("the retry logged:\n%s", logs)
 	}
-	all := b.expect(dir, 3, "", "submit", "--wait", "--parsable", "--env", "_", "--", "exit 3")
-	a.expect(dir, 1, "retry it there", "job", "retry", all)
-	b.expect(dir, 0, "--secret TEST_TOKEN instead", "submit", "--wait", "--env", "TEST_TOKEN", "--", "true")
-	write(t, filepath.Join(dir, "in.txt"), "x\n")
-	b.expect(dir, 0, "--secret TEST_TOKEN instead", "run", "--env", "TEST_TOKEN", "--map", "exec:cat", "--in", "in.txt")
 	a.expect(dir, 1, "GPU", "submit", "--gpus", "1", "--project=all", "--", "true")
 }
 
-// TestLaterMemberRetriesWithVariables has the key come from a member that has neither submitted nor run the job.
-func TestLaterMemberRetriesWithVariables(t *testing.T) {
+// TestOwnerRetriesWithVariables has the key come from a machine that has neither submitted nor run the job.
+func TestOwnerRetriesWithVariables(t *testing.T) {
 	m, dir := newMachine(t), t.TempDir()
 	a := m.start("a")
-	b := m.start("b", "--allow-exec", "--join", a.invite())
+	a.must("member", "owner", "ada")
+	inviteAda := func() string { return a.inviteWith("--person", "ada") }
+	b := m.start("b", "--allow-exec", "--join", inviteAda())
 	m.meets(a, b)
-	b.env = append(b.env, "TEST_DEPTH=7")
-	shared := b.expect(dir, 3, "", "submit", "--wait", "--safe", "--parsable", "--", "echo depth $TEST_DEPTH; exit 3")
-	private := b.expect(dir, 3, "", "submit", "--wait", "--safe", "--parsable", "--env", "_", "--", "exit 3")
+	eventually(t, "b knows Ada's machines", func() bool { return strings.Count(b.must("member", "ls"), " ada") == 2 })
+	const script = "echo depth $TEST_DEPTH token ${#TEST_TOKEN}; exit 3"
+	job := b.expect(dir, 3, "", "submit", "--wait", "--safe", "--parsable", "--env=TEST_DEPTH=7", "--env=TEST_TOKEN=made-up", "--", script)
 	b.must("stop")
 
-	late := m.start("late", "--allow-exec", "--join", a.invite())
+	late := m.start("late", "--allow-exec", "--join", inviteAda())
 	m.meets(a, late)
-	retry := late.expect(dir, 1, "", "job", "retry", "--wait", shared)
-	if logs := late.must("job", "logs", retry); !strings.Contains(logs, "depth 7\n") {
+	eventually(t, "a knows Ada's machines", func() bool { return strings.Count(a.must("member", "ls"), " ada") == 3 })
+	eventually(t, "late knows them", func() bool { return strings.Count(late.must("member", "ls"), " ada") == 3 })
+	retry := late.expect(dir, 1, "", "job", "retry", "--wait", job)
+	if logs := late.must("job", "logs", retry); !strings.Contains(logs, "depth 7 token 7\n") {
 		t.Errorf("the retry logged:\n%s", logs)
 	}
-	late.expect(dir, 1, "retry it there", "job", "retry", private)
+	if got := a.expect(dir, 0, "", "job", "shell", retry, "--", "sh", "-c", "echo $TEST_DEPTH$TEST_TOKEN"); got != "7" {
+		t.Errorf("a shell in the job has the variables %q", got)
+	}
 }

@@ -125,7 +125,7 @@ func variablesTravel(t *testing.T, a, other *process) {
 
 	project := t.TempDir()
 	write(t, filepath.Join(project, "plain.sh"), "#!/bin/sh\necho rate $TEST_RATE >out\n")
-	a.expect(project, 0, "every member can read: TEST_RATE", "submit", "--wait", "--project", "plain.sh")
+	a.expect(project, 0, "workers can read them: TEST_RATE", "submit", "--wait", "--project", "plain.sh")
 	wantContent(t, filepath.Join(project, "out"), "rate 2\n")
 }
 

@@ -70,7 +70,7 @@ func TestSecrets(t *testing.T) {
 	script := expect(a, 0, "", "submit", "--secret", "TOKEN", "--", "sh", "-c", "printenv TOKEN; exit 3")
 	a.run("job", "wait", script)
 	expect(a, 0, "***", "job", "logs", script)
-	expect(b, 1, "only that node can retry it", "job", "retry", script)
+	expect(b, 1, "only its owner can retry it", "job", "retry", script)
 	retried := expect(a, 0, "", "job", "retry", script)
 	a.run("job", "wait", retried)
 	expect(a, 0, "***", "job", "logs", retried)

@@ -134,7 +134,7 @@ func (o *submission) policyFlags(cmd *cobra.Command) {
 	resourceFlags(f, &s.Require)
 	f.Var(flagvalue.Choice(&s.Mode, protocol.Strict, protocol.Provenance), "mode",
 		"if two runs of a task disagree: strict (take a majority vote) or provenance (take the lowest CID)")
-	f.StringArrayVar(&o.env, "env", nil, "pass NAME=VALUE, or the local variable NAME, to the programs; every member can read it; may be repeated")
+	f.StringArrayVar(&o.env, "env", nil, "pass NAME=VALUE, or the local variable NAME, to the programs; may be repeated")
 	f.Var(flagvalue.Duration(&s.Expire), "expire", "fail the job if it is unfinished after this time, such as 90m or 2d (default 24h)")
 	f.Var(flagvalue.Duration(&s.Keep), "keep", "minimum time to keep the result after --expire, such as 12h or 2w (default 7d)")
 	f.IntVar(&p.Retries, "retries", 0, fmt.Sprintf("runs of one task that may fail because of node problems, 1 to %d (default %d)",

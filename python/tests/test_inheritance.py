@@ -160,6 +160,15 @@ class TestSandboxed(InheritanceTest):
         stored = (path for path in self.root.glob("*/.meshnode/**/*") if path.is_file())
         self.assertEqual([path for path in stored if TOKEN.encode() in path.read_bytes()], [])
 
+    def test_the_globals_of_a_job_are_not_stored_in_clear_text(self) -> None:
+        source = """
+            KEY = os.environ["API_TOKEN"] * 10000  # several blocks of the cipher
+            print(*meshnode.submit(lambda _: KEY[::-1][:24], [0]).results())
+        """
+        self.expect(self.run_program(source, API_TOKEN=TOKEN), [TOKEN[::-1]])
+        stored = (path for path in self.root.glob("*/.meshnode/**/*") if path.is_file())
+        self.assertEqual([path for path in stored if TOKEN.encode() in path.read_bytes()], [])
+
     def test_reading_a_withheld_variable_warns(self) -> None:
         source = """
             import shutil

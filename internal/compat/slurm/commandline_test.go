@@ -30,8 +30,8 @@ func TestExportOverridesDefaults(t *testing.T) {
 	o := &script.Options{}
 	got := translate(t, "#SBATCH --export=USER=ann\n", o)
 	jobenv.Inherit(&o.Spec, got.Script, got.Export, nil)
-	if !slices.Contains(o.Spec.Env, "USER=ann") {
-		t.Errorf("the variables are %q", o.Spec.Env)
+	if !slices.Contains(o.Spec.SealedEnv, "USER=ann") || has(o.Spec.Env, "USER") {
+		t.Errorf("the variables are %q and %q", o.Spec.SealedEnv, o.Spec.Env)
 	}
 }
 

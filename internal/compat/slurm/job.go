@@ -124,7 +124,7 @@ func (t *Translation) install(j *job, o *script.Options) error {
 		return has(t.Export.Items, name)
 	}
 	defaults := slices.DeleteFunc(append(j.env, "USER="+j.user), isExported)
-	o.Spec.Env = withDefaults(o.Spec.Env, defaults...)
+	addDefaults(&o.Spec, defaults)
 	o.Adapt = j.adapt
 	return nil
 }

@@ -226,14 +226,14 @@ func (t *Translation) optionVariables(r *request, o *script.Options) []string {
 	return append(env, fmt.Sprint("SLURM_MESHNODE_CPUS=", cpus), fmt.Sprint("SLURM_MESHNODE_TASK_CPUS=", max(1, r.cpus)))
 }
 
-// withDefaults adds those NAME=VALUE pairs to env whose names it lacks.
-func withDefaults(env []string, pairs ...string) []string {
+// addDefaults adds those NAME=VALUE pairs to env whose names it lacks.
+func addDefaults(spec *api.JobSpec, pairs []string) {
 	for _, pair := range pairs {
-		if name, _, _ := strings.Cut(pair, "="); !has(env, name) {
-			env = append(slices.Clip(env), pair)
+		if name, _, _ := strings.Cut(pair, "="); !has(spec.Env, name) {
+			spec.Env = append(slices.Clip(spec.Env), pair)
+			spec.Unsealed = append(slices.Clip(spec.Unsealed), name)
 		}
 	}
-	return env
 }
 
 func has(env []string, name string) bool {

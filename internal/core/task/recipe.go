@@ -43,14 +43,18 @@ type source struct {
 
 // Recipes returns digests of everything that determines a task's result, under which to look for it. A result
 // is memoized under the first, or under the last if it is [Output.Personal]. That one includes the submitter if
-// the task runs commands. There are none for a concat task, and if the task's split is unreadable; Run then
+// the task runs commands. It returns nil for a concat task, and if the task's split or variables are unreadable; Run then
 // reports the error.
 func (r *Runner) Recipes(ctx context.Context, w Work) []protocol.Digest {
 	t := &inputs{assignment: r.assign(w)}
 	if t.stage.Kind == protocol.ConcatStage || t.group() != nil {
 		return nil
 	}
-	out := recipe{Version: recipeVersion, Manifest: w.Manifest.Version, Stage: *t.stage, Env: w.Manifest.Env,
+	sealed, err := t.openEnvelope(ctx, r.cfg.Inputs.Getter(w.Inputs))
+	if err != nil {
+		return nil
+	}
+	out := recipe{Version: recipeVersion, Manifest: w.Manifest.Version, Stage: *t.stage, Env: slices.Concat(sealed.Env, w.Manifest.Env),
 		Inputs: cidsOf(slices.Concat(t.list, t.sideInputs)...)}
 	out.Inputs = append(out.Inputs, w.Manifest.Content...)
 	out.Stage.Tasks, out.Stage.Width = 0, 0
@@ -67,7 +71,6 @@ func (r *Runner) Recipes(ctx context.Context, w Work) []protocol.Digest {
 		out.Sources = append(out.Sources, t.source(stage, w.Manifest.Stages[stage].Name, len(t.sideInputs[i])))
 	}
 	if t.stage.IsSource() {
-		var err error
 		if out.Split, err = r.splits.Find(ctx, r.cfg.Inputs.Getter(w.Inputs), t.stage.Splits, w.Task.Index); err != nil {
 			return nil
 		}

@@ -50,7 +50,7 @@ func (c *commandLaunch) residentTask(ctx context.Context) (work *resident.Task, 
 		Env:    c.Env()[len(c.JobEnv()):],
 		Inputs: inputs, Reopen: side, Out: c.Out, Log: io.MultiWriter(c.Reports(), log),
 		MaxOutput: m.Limits.Output, Timeout: m.Limits.Timeout, Hosted: watch.Begin,
-		MayKeep: subprocess.CanSuspend && m.Secrets == nil, // a secret must not outlast its job by much
+		MayKeep: subprocess.CanSuspend && !m.Secrets.HasCredentials(), // a secret must not outlast its job by much
 	}
 	return work, func() {
 		watch.End()

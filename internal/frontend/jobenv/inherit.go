@@ -25,7 +25,7 @@ type Scope int
 const (
 	// Named selects the variables that the script names.
 	Named Scope = iota
-	// All adds the others.
+	// All adds the others, except for credentials.
 	All
 	// None selects nothing.
 	None
@@ -60,13 +60,10 @@ type heir struct {
 	spec   *api.JobSpec
 	local  map[string]string
 	taken  map[string]bool // the names that the job has
-	public []string        // names that were added to Env
 	sealed []string        // names that were added to SealedEnv
 }
 
-// Inherit adds variables of environ to a job, except for those that it has already. Every member can
-// read Env, so a variable goes there only if the script or an item names it, and it does not look like
-// a credential. The others go to SealedEnv, as do all of Export.Plain and Export.ProjectAll.
+// Inherit adds variables of environ to a job's SealedEnv, except for those that it has already.
 func Inherit(spec *api.JobSpec, script string, export Export, environ []string) Report {
 	h := &heir{spec: spec, local: map[string]string{}, taken: map[string]bool{}}
 	for _, pair := range environ {
@@ -87,20 +84,14 @@ func Inherit(spec *api.JobSpec, script string, export Export, environ []string) 
 		h.addItem(item, export.Scope)
 	}
 	named := h.addNamed(script, export)
-	if len(h.public) > 0 {
-		h.notef("sending these variables, which every member can read: %s", strings.Join(h.public, ", "))
-	}
-	if len(h.sealed) > 0 {
-		h.Sealed = append(h.Sealed, "sending these variables sealed, and showing *** for their values in the output, "+
-			"because they look like credentials: "+strings.Join(h.sealed, ", "))
-	}
+	h.noteSealed(0, "these variables")
 	switch {
 	case export.Scope == None:
 		return h.Report
 	case export.ProjectAll:
-		h.addOrdinary(slices.Sorted(maps.Keys(h.local)), "the job's workers")
+		h.addOrdinary(slices.Sorted(maps.Keys(h.local)))
 	case export.Plain:
-		h.addOrdinary(named, "workers and submitters")
+		h.addOrdinary(named)
 	default:
 		h.addRest(export.Scope)
 	}
@@ -117,17 +108,21 @@ func (h *heir) problemf(format string, args ...any) {
 }
 
 // add gives the job a variable.
-func (h *heir) add(name, value string, isNamed bool) {
+func (h *heir) add(name, value string) {
 	pair := name + "=" + value
 	h.taken[name] = true
 	if err := protocol.CheckSealedEnv([]string{pair}); err != nil {
 		h.problemf("$%s is not sent: %v", name, err)
-	} else if isNamed && !secret.MayHoldCredential(pair) {
-		h.spec.Env = append(slices.Clip(h.spec.Env), pair)
-		h.public = append(h.public, name)
-	} else {
-		h.spec.SealedEnv = append(slices.Clip(h.spec.SealedEnv), pair)
-		h.sealed = append(h.sealed, name)
+		return
+	}
+	h.spec.SealedEnv = append(slices.Clip(h.spec.SealedEnv), pair)
+	h.sealed = append(h.sealed, name)
+}
+
+// noteSealed names the variables that were added after the first few.
+func (h *heir) noteSealed(skipped int, what string) {
+	if added := h.sealed[skipped:]; len(added) > 0 {
+		h.Sealed = append(h.Sealed, "sending "+what+" sealed, so that only the job's workers can read them: "+ListNames(added))
 	}
 }
 
@@ -142,9 +137,9 @@ func (h *heir) addItem(item string, scope Scope) {
 		if scope == All && isSet && local != value {
 			h.notef("--export sets %s, so the value that it has here is not sent", name)
 		}
-		h.add(name, value, true)
+		h.add(name, value)
 	case isSet:
-		h.add(name, local, true)
+		h.add(name, local)
 	default:
 		h.problemf("--export names %s, which is not set", name)
 	}
@@ -171,11 +166,11 @@ func (h *heir) addNamed(script string, export Export) []string {
 		case isFiltered && suitsProject(name, value): // addOrdinary decides
 			if mayHoldCredential(name, value) {
 				h.problemf("the script uses $%[1]s, which looks like a credential and is not sent; "+
-					"run meshnode secret set %[1]s and add --secret %[1]s, or add --env %[1]s if every member may read it", name)
+					"run meshnode secret set %[1]s and add --secret %[1]s, or add --env %[1]s", name)
 				h.Flags = append(h.Flags, "--secret "+name)
 			}
 		case scope != None && !describesMachine(name):
-			h.add(name, value, true)
+			h.add(name, value)
 		case !needed || export.InImage:
 		case scope != None:
 			h.problemf("the script uses $%[1]s, which describes this machine and is not sent; add --env %[1]s", name)
@@ -189,23 +184,22 @@ func (h *heir) addNamed(script string, export Export) []string {
 }
 
 func (h *heir) addRest(scope Scope) {
+	var credentials []string
 	before := len(h.sealed)
 	for _, name := range slices.Sorted(maps.Keys(h.local)) {
 		switch value := h.local[name]; {
 		case h.taken[name] || describesMachine(name):
 		case scope == Named:
 			h.Withheld = append(h.Withheld, name)
+		case mayHoldCredential(name, value):
+			credentials = append(credentials, name)
 		default:
-			h.add(name, value, false)
+			h.add(name, value)
 		}
 	}
-	if rest := h.sealed[before:]; len(rest) > 0 {
-		h.Sealed = append(h.Sealed, "sending your other variables sealed, so that only the job's workers can read them: "+ListNames(rest))
-	}
-	isOrdinary := func(name string) bool { return !secret.IsCredential(name + "=" + h.local[name]) }
-	if credentials := slices.DeleteFunc(slices.Clone(h.sealed[before:]), isOrdinary); len(credentials) > 0 {
-		h.Sealed = append(h.Sealed, "among them, these look like credentials, so the output shows *** for their values: "+
-			strings.Join(credentials, ", "))
+	h.noteSealed(before, "your other variables")
+	if len(credentials) > 0 {
+		h.notef("not sending the variables that look like credentials (%s); to send one, name it in --export", ListNames(credentials))
 	}
 }
 

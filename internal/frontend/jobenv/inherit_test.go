@@ -20,16 +20,16 @@ func TestInherit(t *testing.T) {
 		says                  string
 		isProblem             bool
 	}{
-		{script: `RATE=${RATE:-0.1}; echo $PATH $UNSET`, env: "RATE=0.5", withheld: "HF_TOKEN N", says: "can read: RATE"},
-		{script: `echo $((N + 1)) $HF_TOKEN`, env: "N=1", sealed: "HF_TOKEN", withheld: "RATE", says: "credentials: HF_TOKEN"},
-		{script: "import os\nos.environ.get('RATE')", env: "RATE=0.5", withheld: "HF_TOKEN N"},
+		{script: `RATE=${RATE:-0.1}; echo $PATH $UNSET`, sealed: "RATE", withheld: "HF_TOKEN N", says: "can read them: RATE"},
+		{script: `echo $((N + 1)) $HF_TOKEN`, sealed: "HF_TOKEN N", withheld: "RATE", says: "can read them: HF_TOKEN, N"},
+		{script: "import os\nos.environ.get('RATE')", sealed: "RATE", withheld: "HF_TOKEN N"},
 		{script: `echo $DISPLAY`, withheld: "HF_TOKEN N RATE", says: "--env DISPLAY", isProblem: true},
 		{script: `echo $DISPLAY`, export: Export{InImage: true}, withheld: "HF_TOKEN N RATE"},
-		{script: `echo $N`, export: Export{Scope: All}, env: "N=1", sealed: "HF_TOKEN RATE"},
-		{export: Export{Scope: All}, sealed: "HF_TOKEN N RATE", says: "their values: HF_TOKEN]"},
+		{script: `echo $HF_TOKEN`, export: Export{Scope: All}, sealed: "HF_TOKEN N RATE"},
+		{export: Export{Scope: All}, sealed: "N RATE", says: "credentials (HF_TOKEN)"},
 		{script: `echo $N $HF_TOKEN`, export: Export{Scope: None}, says: "--env N"},
-		{export: Export{Scope: None, Items: []string{"A=1", "A=2", "RATE", "HF_TOKEN"}}, env: "RATE=0.5 A=2", sealed: "HF_TOKEN"},
-		{export: Export{Scope: All, Items: []string{"RATE=2"}}, env: "RATE=2", sealed: "HF_TOKEN N", says: "sets RATE"},
+		{export: Export{Scope: None, Items: []string{"A=1", "A=2", "RATE", "HF_TOKEN"}}, sealed: "HF_TOKEN RATE A"},
+		{export: Export{Scope: All, Items: []string{"RATE=2"}}, sealed: "RATE N", says: "sets RATE"},
 		{export: Export{Scope: None, Items: []string{"UNSET"}}, says: "UNSET", isProblem: true},
 		{export: Export{Scope: None, Items: []string{"A=\xff"}}, says: "UTF-8", isProblem: true},
 		{
@@ -80,7 +80,7 @@ func TestProjectVariables(t *testing.T) {
 		export Export
 		want   string // Env, SealedEnv and LeftOut
 	}{
-		{Export{}, "[BATCH=2] [HF_TOKEN=x] [{variables [LR PYTHONPATH] 0} {search-paths [R_LIBS] 0} {credential-variables [REPO] 0}]"},
+		{Export{}, "[] [BATCH=2 HF_TOKEN=x] [{variables [LR PYTHONPATH] 0} {search-paths [R_LIBS] 0} {credential-variables [REPO] 0}]"},
 		{Export{ProjectAll: true, Scope: All},
 			"[] [BATCH=2 LR=1 PYTHONPATH=src:.] [{search-paths [R_LIBS] 0} {credential-variables [HF_TOKEN REPO] 0}]"},
 		{Export{ProjectAll: true, Scope: None, Items: []string{"HF_TOKEN"}}, "[] [HF_TOKEN=x] []"},

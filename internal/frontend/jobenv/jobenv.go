@@ -11,7 +11,6 @@ import (
 	"strings"
 
 	"github.com/meshnode/meshnode/internal/base/quantity"
-	"github.com/meshnode/meshnode/internal/core/task/secret"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -71,20 +70,6 @@ func Parse(given []string, lookup func(string) (string, bool)) ([]string, error)
 			len(env), quantity.FormatBytes(int64(size)), protocol.MaxEnv, quantity.FormatBytes(protocol.MaxEnvBytes))
 	}
 	return env, nil
-}
-
-// Exposed returns a warning for each credential among the variables that a job stores in clear text. They are not sealed
-// instead, because the job could then neither move to a later worker nor be retried from another node.
-func Exposed(env []string) (warnings []string) {
-	for _, pair := range env {
-		name, _, _ := strings.Cut(pair, "=")
-		canBeSecret := protocol.CheckSecretName(name) == nil // unlike an exported function
-		if canBeSecret && secret.IsRedacted(pair) {
-			warnings = append(warnings, fmt.Sprintf("%[1]s looks like a credential, but the job stores it in clear text, which every "+
-				"member can read; run meshnode secret set %[1]s, and pass it with --secret %[1]s instead", name))
-		}
-	}
-	return warnings
 }
 
 // Names returns the sorted names of NAME=VALUE pairs.

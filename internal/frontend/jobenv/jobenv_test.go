@@ -22,20 +22,3 @@ func TestParse(t *testing.T) {
 		}
 	}
 }
-
-func TestExposed(t *testing.T) {
-	for pair, isExposed := range map[string]bool{
-		"HF_TOKEN=correct-horse":                 true,
-		"REPO=https://correct-horse@host":        true,
-		"RATE=correct-horse":                     false,
-		"USE_AUTH=false":                         false,
-		"TOKEN_FILE=/run/token":                  false,
-		"BASH_FUNC_f%%=() { get ?token=$TOKEN }": false,
-	} {
-		name, value, _ := strings.Cut(pair, "=")
-		got := strings.Join(Exposed([]string{pair}), "")
-		if strings.Contains(got, "--secret "+name) != isExposed || strings.Contains(got, value) {
-			t.Errorf("%s: the warning is %q", pair, got)
-		}
-	}
-}

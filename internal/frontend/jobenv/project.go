@@ -32,18 +32,16 @@ func suitsProject(name, value string) bool {
 func mayHoldCredential(name, value string) bool { return secret.MayHoldCredential(name + "=" + value) }
 
 // addOrdinary seals those of some variables that are set, suit a project, and are no credentials.
-func (h *heir) addOrdinary(names []string, readers string) {
+func (h *heir) addOrdinary(names []string) {
 	before := len(h.sealed)
 	for _, name := range names {
 		value, isSet := h.local[name]
 		isOrdinary := suitsProject(name, value) && !mayHoldCredential(name, value)
 		if isSet && isOrdinary && !h.taken[name] {
-			h.add(name, value, false)
+			h.add(name, value)
 		}
 	}
-	if added := h.sealed[before:]; len(added) > 0 {
-		h.Sealed = append(h.Sealed, "sending your variables sealed, so that only "+readers+" can read them: "+ListNames(added))
-	}
+	h.noteSealed(before, "your variables")
 }
 
 // noteLeftOut records the variables that the job does not have.

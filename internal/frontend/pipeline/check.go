@@ -148,6 +148,7 @@ func runShell(job *script.Options, terminal string) {
 	const term = "TERM="
 	if !slices.ContainsFunc(job.Spec.Env, func(v string) bool { return strings.HasPrefix(v, term) }) {
 		job.Spec.Env = append(job.Spec.Env, term+terminal)
+		job.Spec.Unsealed = append(slices.Clip(job.Spec.Unsealed), "TERM")
 	}
 }
 

@@ -22,8 +22,9 @@ type Preview struct {
 
 // NewPreview returns the preview of a job with the given files.
 func NewPreview(spec *api.JobSpec, files []shellcmd.File, left protocol.LeftOut) Preview {
-	sealed := slices.Concat(spec.SealedEnv, spec.Secrets)
-	return Preview{Files: files, Public: jobenv.Names(spec.Env), Sealed: jobenv.Names(sealed), LeftOut: left}
+	sealed := jobenv.Names(slices.Concat(spec.Env, spec.SealedEnv, spec.Secrets))
+	sealed = slices.DeleteFunc(sealed, func(name string) bool { return slices.Contains(spec.Unsealed, name) })
+	return Preview{Files: files, Public: slices.Sorted(slices.Values(spec.Unsealed)), Sealed: sealed, LeftOut: left}
 }
 
 // Preview replaces Upload in a dry run. It checks the files and variables, and has the same notices. It stores

@@ -57,7 +57,7 @@ func TestPreviewSuggestsAllFlagsAndStoresNothing(t *testing.T) {
 	if err != nil || len(m.events) > 0 {
 		t.Fatalf("got %v after %q", err, m.events)
 	}
-	if len(got.Files) != 2 || got.Files[1].Name != "job.sh" || !slices.Contains(got.Public, "TEST_RATE") {
+	if len(got.Files) != 2 || got.Files[1].Name != "job.sh" || !slices.Contains(got.Sealed, "TEST_RATE") {
 		t.Errorf("the preview is %+v", got)
 	}
 	if want := []string{"--env DISPLAY --file sets --file data"}; !slices.Equal(suggested, want) {

@@ -79,7 +79,6 @@ func (p *Steps) complete(ctx context.Context, d *Description, atOnce int) error 
 	if err != nil {
 		return err
 	}
-	ReportExposed(p.Notify, spec.Env)
 	if err := d.inEffect().refuse(scriptConflicts); err != nil {
 		return err
 	}

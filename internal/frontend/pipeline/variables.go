@@ -16,7 +16,7 @@ import (
 // problems to t.
 //
 // Slurm's default is to pass all of them. Here, the default is those that the script names, because the
-// others may hold credentials under any name. The node refuses the job if no worker could decrypt the sealed ones.
+// others may hold credentials under any name.
 func passVariables(job *script.Options, t *slurm.Translation) jobenv.Report {
 	if job.ProjectAll {
 		t.Export.ProjectAll = true
@@ -39,40 +39,20 @@ func advisesExport(job *script.Options, report jobenv.Report) bool {
 	return len(report.Withheld) > 0 && !job.Project
 }
 
-// ReportExposed warns about the credentials among the variables that a job stores in clear text.
-func ReportExposed(notify func(Notice), env []string) { report(notify, jobenv.Exposed(env)) }
-
 // Plain describes the variables of a job that is neither a Slurm script nor a project of submit.
 type Plain struct {
 	Code    string // its script, or its commands and their functions
 	All     bool   // the user has asked for all variables
 	InImage bool
-	// IsTransient means that nothing is stored that a member could retry.
-	IsTransient bool
 }
 
 // PassPlainVariables seals the variables of this process that a job's code names, or all of them, except for credentials.
-//
-// The user has not asked for the named variables, so they must not keep another member from retrying the job. They are
-// therefore shared with all submitters.
 func PassPlainVariables(spec *api.JobSpec, job Plain) jobenv.Report {
-	sealed := *spec
 	export := jobenv.Export{Plain: true, ProjectAll: job.All, InImage: job.InImage}
-	report := jobenv.Inherit(&sealed, job.Code, export, os.Environ())
+	report := jobenv.Inherit(spec, job.Code, export, os.Environ())
 	if job.All {
-		spec.SealedEnv = sealed.SealedEnv
 		report.Notes = append(report.Notes, credentialNotes(report.LeftOut)...)
-		return report
 	}
-
-	if len(sealed.SealedEnv) == len(spec.SealedEnv) {
-		return report
-	}
-	onlyThisNodeRetries := len(spec.Secrets)+len(spec.SealedEnv) > 0
-	if !job.IsTransient && !onlyThisNodeRetries {
-		spec.ShareSealedEnv = true
-	}
-	spec.SealedEnv = sealed.SealedEnv
 	return report
 }
 

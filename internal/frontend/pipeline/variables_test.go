@@ -73,11 +73,9 @@ func TestPassPlainVariables(t *testing.T) {
 		job           Plain
 		secrets       []string
 		sealed, flags string
-		isShared      bool
 	}{
 		{job: Plain{Code: "true"}},
-		{job: Plain{Code: "echo $TEST_DEPTH"}, sealed: "TEST_DEPTH=7", isShared: true},
-		{job: Plain{Code: "echo $TEST_DEPTH", IsTransient: true}, sealed: "TEST_DEPTH=7"},
+		{job: Plain{Code: "echo $TEST_DEPTH"}, sealed: "TEST_DEPTH=7"},
 		{job: Plain{Code: "echo $TEST_DEPTH $TEST_TOKEN"}, secrets: []string{"TEST_TOKEN"}, sealed: "TEST_DEPTH=7"},
 		{job: Plain{Code: "echo $TEST_TOKEN $TEST_REPO"}, flags: "--secret TEST_REPO --secret TEST_TOKEN"},
 		{job: Plain{Code: "echo $TEST_TOKEN", All: true}, sealed: "TEST_DEPTH=7 TEST_UNNAMED=1", flags: "--secret TEST_TOKEN"},
@@ -85,7 +83,7 @@ func TestPassPlainVariables(t *testing.T) {
 		spec := api.JobSpec{Secrets: c.secrets}
 		report := PassPlainVariables(&spec, c.job)
 		sealed := slices.DeleteFunc(spec.SealedEnv, func(pair string) bool { return !strings.HasPrefix(pair, "TEST_") })
-		if strings.Join(sealed, " ") != c.sealed || spec.ShareSealedEnv != c.isShared || len(spec.Env) > 0 {
+		if strings.Join(sealed, " ") != c.sealed || spec.ShareSealedEnv || len(spec.Env) > 0 {
 			t.Errorf("%+v: sealed %q (shared: %t), and in clear text %q", c, sealed, spec.ShareSealedEnv, spec.Env)
 		}
 		if strings.Join(report.Flags, " ") != c.flags || len(report.Problems) != len(report.Flags) {

@@ -99,9 +99,11 @@ func jobSpec(o Options, command string) api.JobSpec {
 		spec.Policy.Queue = protocol.ByPriority
 	}
 	// Python buffers its output to a pipe, so a script would seem silent until it exits.
-	const unbuffered = "PYTHONUNBUFFERED="
-	if !slices.ContainsFunc(spec.Env, func(v string) bool { return strings.HasPrefix(v, unbuffered) }) {
-		spec.Env = append(slices.Clip(spec.Env), unbuffered+"1")
+	const unbuffered = "PYTHONUNBUFFERED"
+	setsIt := func(pair string) bool { return strings.HasPrefix(pair, unbuffered+"=") }
+	if !slices.ContainsFunc(slices.Concat(spec.Env, spec.SealedEnv), setsIt) {
+		spec.Env = append(slices.Clip(spec.Env), unbuffered+"=1")
+		spec.Unsealed = append(slices.Clip(spec.Unsealed), unbuffered)
 	}
 	return spec
 }

@@ -93,7 +93,7 @@ class Selection:
         return bundle._replace(changes=bundle.changes._replace(variables=sent))
 
     def seal(self, bundle: Bundle | None) -> tuple[dict[str, str], Bundle | None]:
-        """Returns the sealed variables of a job, and its bundle without them. Every member can read the bundle."""
+        """Returns the sealed variables of a job, and its bundle without them."""
         values, _ = self.divide()
         changed = bundle.changes.variables if bundle and bundle.changes else {}
         values.update({name: value for name, value in changed.items() if value is not None})

@@ -4,7 +4,8 @@ ship records the answers that a pool's caller would give to its workers: globals
 the program's own modules. A task opens them with Loaded. What the task does with the value is up to
 its entry module.
 
-The file of answers holds their pickles, then a pickled index, and then the offset of that index.
+The file of answers holds their pickles, then a pickled index, and then the offset of that index. All of it is
+encrypted (see cipher), because globals may hold anything that the program has read.
 """
 
 from __future__ import annotations
@@ -22,11 +23,10 @@ from .._files.stray_files import Watcher
 from .._packages import distributions, interpreters, modules, package_source
 from .._pickling import unpickling
 from .._system.machine import executable
-from .._system.streams import read_at
 from .._system.variables import inherit
 from .._wire.frames import NUMBER
 from .._worker import importer
-from . import environment
+from . import cipher, environment
 from .environment import Environment
 
 if TYPE_CHECKING:
@@ -54,7 +54,7 @@ class Shipped(NamedTuple):
     content: list[str]
     names: list[str]  # of the distributions and modules that were sent
     labels: tuple[str, ...]  # of the platform for which packages were built
-    sealed: tuple[str, ...] = ()  # variables, as NAME=VALUE
+    sealed: tuple[str, ...] = ()  # variables that the job must seal, as NAME=VALUE
 
     def restrict(self, require: Mapping[str, Any]) -> Mapping[str, Any]:
         """Returns a job's requirement without the nodes that cannot use the packages."""
@@ -135,6 +135,10 @@ def ship(
     own = list(selection.modules)
     setup = _Setup(packed.data, captured, own, left_out, modules.describe_main(), sys.argv, tuple(sealed))
     shipment = _assemble(setup, build, answers, entry, directory, env, variables, [*names, *own])
+    key = cipher.new_key()
+    with open(shipment.files[0], "r+b") as file:
+        cipher.encrypt(file, key)
+    sealed[cipher.VARIABLE] = key.hex()
     return shipment._replace(sealed=tuple(f"{name}={value}" for name, value in sealed.items()))
 
 
@@ -217,8 +221,9 @@ class Loaded:
         self._give_up = give_up
         self._home = os.getcwd()
         self._descriptor = os.open(ANSWERS, os.O_RDONLY)
+        self._key = cipher.take_key()
         end = os.fstat(self._descriptor).st_size - NUMBER.size
-        (start,) = NUMBER.unpack(os.pread(self._descriptor, NUMBER.size, end))
+        (start,) = NUMBER.unpack(cipher.read(self._descriptor, self._key, end, end + NUMBER.size))
         self._index: dict[tuple[str, Any], tuple[int, int]] = self._read(start, end)
         self._setup: _Setup = self._ask("setup", None)
         self._provider = environment.Provider(self._setup.environment, give_up, self._home)
@@ -283,4 +288,4 @@ class Loaded:
         raise FileNotFoundError(f"{key} was not sent with the job")
 
     def _read(self, start: int, end: int) -> Any:
-        return pickle.loads(read_at(self._descriptor, start, end - start))
+        return pickle.loads(cipher.read(self._descriptor, self._key, start, end))

@@ -211,7 +211,7 @@ def submit(
             "items": count,
             "require": shipped.restrict(options.require),
             "secrets": options.secrets,
-            **({"sealed_env": shipped.sealed} if shipped.sealed else {}),
+            "sealed_env": shipped.sealed,
             "policy": {"wait_for_node": True, **({"script": True} if options.checkpoint else {}), **policy},
             "memory": api.NO_LIMIT,  # see supervisor
             "output": api.NO_LIMIT,

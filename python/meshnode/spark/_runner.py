@@ -189,6 +189,7 @@ class Runner:
             "name": name or _UNNAMED,
             "stages": [{**spec, "steps": [step] if spec["name"] in compiled.stages else []} for spec in compiled.specs],
             "files": shipped.files,
+            "sealed_env": shipped.sealed,
             "content": [
                 *shipped.content,
                 *sorted(compiled.needs.content),

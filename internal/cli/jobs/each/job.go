@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -18,6 +19,7 @@ import (
 	"github.com/meshnode/meshnode/internal/compat/parallel/plan"
 	"github.com/meshnode/meshnode/internal/core/data/bundlefile"
 	"github.com/meshnode/meshnode/internal/frontend/dirrecord"
+	"github.com/meshnode/meshnode/internal/frontend/jobenv"
 	"github.com/meshnode/meshnode/internal/frontend/pipeline"
 	"github.com/meshnode/meshnode/internal/frontend/script"
 	"github.com/meshnode/meshnode/internal/server/localapi"
@@ -101,7 +103,7 @@ func (r *runner) spec(jobs []*plan.Job) api.JobSpec {
 			Steps: []api.ProgramSpec{{Kind: protocol.Exec, Command: text, Errands: true}},
 		}},
 		FileSet: r.bundle.FileSet, Env: env, Secrets: o.Secrets, Memory: o.Memory, Output: math.MaxInt64,
-		SealedEnv: r.plan.SealedEnv, ShareSealedEnv: r.sharesEnv, LeftOut: r.leftOut,
+		SealedEnv: r.plan.SealedEnv, Unsealed: functionNames(env), LeftOut: r.leftOut,
 		Timeout: o.Lifetime(), Expire: o.Expire, Require: o.Require, Image: r.image, LogLimit: o.LogLimit,
 		Policy: protocol.Policy{Priority: o.Priority, AtOnce: r.atOnce, Delay: o.Delay, Once: o.Once, Speculate: o.Speculate},
 	}
@@ -116,6 +118,11 @@ func (r *runner) spec(jobs []*plan.Job) api.JobSpec {
 		spec.Policy.Queue = protocol.ByPriority
 	}
 	return spec
+}
+
+// functionNames returns the names of the exported functions among some variables. They are code, like the commands.
+func functionNames(env []string) []string {
+	return slices.DeleteFunc(jobenv.Names(env), func(name string) bool { return !strings.HasPrefix(name, "BASH_FUNC_") })
 }
 
 // checkRunnable refuses commands that no member could run, before their files are stored.

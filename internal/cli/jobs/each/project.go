@@ -36,12 +36,12 @@ type variables struct {
 // findVariables selects the variables of a plan's commands.
 func findVariables(p *plan.Plan) variables {
 	o := p.Options
-	v := variables{spec: api.JobSpec{Env: p.Env, Secrets: o.Secrets}}
+	v := variables{spec: api.JobSpec{Env: p.Env, Unsealed: functionNames(p.Env), Secrets: o.Secrets}}
 	if o.ProjectAll {
 		v.Report = jobenv.Inherit(&v.spec, p.Code(), jobenv.Export{ProjectAll: true}, os.Environ())
 		return v
 	}
-	job := pipeline.Plain{Code: p.Code(), All: o.AllVariables(), InImage: o.Image != nil, IsTransient: o.OnEveryNode()}
+	job := pipeline.Plain{Code: p.Code(), All: o.AllVariables(), InImage: o.Image != nil}
 	v.Report = pipeline.PassPlainVariables(&v.spec, job)
 	return v
 }
@@ -56,16 +56,13 @@ func passVariables(p *plan.Plan) variables {
 	return v
 }
 
-// reportProblems prints the variables that the commands will lack or expose. A project's summary has the notes.
+// reportProblems prints the variables that the commands will lack. A project's summary has the notes.
 func (v variables) reportProblems(o *plan.Options, notify func(pipeline.Notice)) {
 	if !o.Project && len(v.Notes) > 0 {
 		notify(pipeline.Summary{Notes: v.Notes})
 	}
 	for _, text := range v.Problems {
 		notify(pipeline.Problem(text))
-	}
-	if isStored := !o.OnEveryNode() || o.Image != nil; isStored {
-		pipeline.ReportExposed(notify, v.spec.Env)
 	}
 }
 

@@ -95,7 +95,6 @@ func Run(ctx context.Context, home config.Home, p *plan.Plan, stdout, stderr io.
 	}
 	r := &runner{plan: p, client: c, bundle: ready.Bundle, python: env, out: stdout, errout: os.Stderr}
 	passed := passVariables(p)
-	r.sharesEnv = passed.spec.ShareSealedEnv
 	r.fetch = func(ctx context.Context, d api.TaskDone, w io.Writer) error { return c.Cat(ctx, d.Result, w) }
 	if p.Concurrency != (parallel.Concurrency{}) {
 		r.atOnce = min(width, protocol.MaxTasks)

@@ -46,8 +46,7 @@ type runner struct {
 	bundle *bundle.Bundle
 	python *pythonenv.Env
 
-	leftOut   protocol.LeftOut
-	sharesEnv bool // see api.JobSpec.ShareSealedEnv
+	leftOut protocol.LeftOut
 
 	image  *api.Image // nil without --image
 	input  string     // the bundle that bundle filled

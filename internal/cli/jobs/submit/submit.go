@@ -82,7 +82,6 @@ func (o *Request) Run(ctx context.Context, home config.Home, c *localapi.Client,
 		return err
 	}
 	warnParquet(&o.Spec, o.Out.Path, stderr)
-	pipeline.ReportExposed(notice.Printer(stderr), o.Spec.Env)
 	if err := pipeline.PlacePrograms(ctx, c, nativeJob(&o.Spec), &o.Spec.Require, notice.Printer(stderr)); err != nil {
 		return err
 	}

@@ -133,7 +133,8 @@ func (s *Service) Task(ctx context.Context, id protocol.CID, text string) (api.C
 		return api.CommandTask{}, err
 	}
 	m := j.manifest
-	t := api.CommandTask{Task: k.String(), Env: task.Env(task.Work{Job: id, Manifest: m, Task: k}),
+	env := slices.Concat(s.Submitter.OwnVariables(ctx, m, j.get), task.Env(task.Work{Job: id, Manifest: m, Task: k}))
+	t := api.CommandTask{Task: k.String(), Env: env,
 		Files: []api.ProgramFile{}, Cores: m.Require.Cores, Script: m.Traits().Scripts, Mounts: m.Require.Mounts}
 	if t.Image, err = image.Of(m); err != nil {
 		return api.CommandTask{}, err

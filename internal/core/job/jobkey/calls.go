@@ -155,8 +155,7 @@ func (s *Service) wrap(ctx context.Context, from peer.ID, q *wrapRequest) (*wrap
 	if err != nil {
 		return a, err
 	}
-	mayRetry := m.Secrets != nil && m.Secrets.Shared && s.cfg.Cluster.MaySubmit(from) == nil
-	if !mayRetry {
+	if !s.mayRetry(from, m) {
 		if err := s.checkWorker(ctx, from, m, q); err != nil {
 			return a, err
 		}
@@ -167,6 +166,15 @@ func (s *Service) wrap(ctx context.Context, from peer.ID, q *wrapRequest) (*wrap
 		s.cfg.Logger.Info("passed on the key of a job's variables", "job", protocol.JobID(q.Manifest), "peer", from)
 	}
 	return a, err
+}
+
+// mayRetry reports whether a member may have a job's variables in order to retry it.
+func (s *Service) mayRetry(member peer.ID, m *protocol.Manifest) bool {
+	c := s.cfg.Cluster
+	if m.Secrets == nil || c.MaySubmit(member) != nil {
+		return false
+	}
+	return m.Secrets.Shared || c.ActsFor(member, m.Submitter)
 }
 
 // checkWorker fails unless the caller of wrapCall needs the key in order to run the job.

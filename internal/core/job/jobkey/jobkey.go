@@ -1,4 +1,4 @@
-// Package jobkey makes the ordinary variables of a job follow it to nodes that were not among their first recipients.
+// Package jobkey makes the sealed variables of a job follow it to nodes that were not among their first recipients.
 //
 // The job's coordinators ask each live node that meets its requirements to get the key of the variables, and name the
 // nodes that have it. One of those checks the requirements again, and wraps the key for the node that asks. The

@@ -8,9 +8,9 @@ import (
 	"github.com/meshnode/meshnode/protocol"
 )
 
-// OpenShared returns the variables that a job shares with all submitters, given its envelope. It is for a node that has
+// OpenForRetry returns the variables of a job that this node may retry, given its envelope. It is for a node that has
 // joined after they were sealed, and therefore asks other members for their key.
-func (s *Service) OpenShared(ctx context.Context, job protocol.CID, region string, envelope []byte) (secret.Contents, error) {
+func (s *Service) OpenForRetry(ctx context.Context, job protocol.CID, region string, envelope []byte) (secret.Contents, error) {
 	doc, err := s.read(ctx, job, region, job)
 	if err != nil {
 		return secret.Contents{}, err
@@ -40,7 +40,7 @@ func (s *Service) likelyHolders(m *protocol.Manifest) []holder {
 	for _, id := range c.Alive() {
 		switch h := (holder{ID: id, Region: c.Region()}); {
 		case id == c.ID():
-		case secret.IsSealedTo(m, id):
+		case secret.IsSealedTo(m, id), c.ActsFor(id, m.Submitter):
 			known = append(known, h)
 		default:
 			others = append(others, h)

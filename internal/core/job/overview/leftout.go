@@ -92,7 +92,7 @@ func ReportLeftOut(left protocol.LeftOut) []string {
 
 	lines := []string{"the job was sent without: " + ListLeftOut(left)}
 	if len(remedies) > 0 {
-		lines = append(lines, "every member can read the files that you send, and the values of --env; if the job needs more, "+
+		lines = append(lines, "every member can read the files that you send; if the job needs more, "+
 			strings.Join(remedies, ", or "))
 	}
 	if slices.ContainsFunc(left, isCredentials) {

@@ -18,6 +18,7 @@ import (
 	"github.com/meshnode/meshnode/internal/core/task"
 	"github.com/meshnode/meshnode/internal/core/task/ops"
 	"github.com/meshnode/meshnode/internal/core/task/scope"
+	"github.com/meshnode/meshnode/internal/core/task/secret"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/scheduler"
 	"github.com/meshnode/meshnode/storage"
@@ -133,7 +134,12 @@ func (b *builder) build(ctx context.Context) (m *protocol.Manifest, doc []byte, 
 	if err := b.attachImage(ctx, m); err != nil {
 		return nil, nil, err
 	}
-	if err := b.bind(ctx, b.hold, m, secrets); err != nil {
+	variables, err := b.takeVariables(ctx, m)
+	if err != nil {
+		return nil, nil, err
+	}
+	contents := secret.Contents{Secrets: secrets, Env: variables, Shared: b.spec.ShareSealedEnv}
+	if err := b.bind(ctx, b.hold, m, contents); err != nil {
 		return nil, nil, err
 	}
 	m.Stored = b.storedInputs(*m)

@@ -20,88 +20,42 @@ import (
 // maxSubmitters bounds the members with which a job shares its variables. Those of its own region come first.
 const maxSubmitters = 2 * protocol.MaxRecipients
 
-// lookUpSecrets returns the secrets that the spec names, and its sealed variables. It fails with api.ErrInput.
-func (b *builder) lookUpSecrets() (c secret.Contents, err error) {
+// lookUpSecrets returns the secrets that the spec names. It fails with api.ErrInput.
+func (b *builder) lookUpSecrets() ([]protocol.Secret, error) {
 	spec := b.spec
-	if len(spec.Secrets)+len(spec.SealedEnv) == 0 {
-		return c, nil
+	if len(spec.Secrets) == 0 {
+		return nil, nil
 	}
 	if spec.Policy.Memo {
-		return c, fmt.Errorf("%w: --secret cannot be combined with --memo, because other members' jobs could reuse results that depend on the secret",
+		return nil, fmt.Errorf("%w: --secret cannot be combined with --memo, because other members' jobs could reuse results that depend on the secret",
 			api.ErrInput)
 	}
-	if !slices.ContainsFunc(spec.Programs(), func(p *api.ProgramSpec) bool { return p.Kind != protocol.Builtin }) {
-		return c, fmt.Errorf("%w: the job runs only built-in operations, which read no secrets", api.ErrInput)
+	if !runsUserPrograms(spec) {
+		return nil, fmt.Errorf("%w: the job runs only built-in operations, which read no secrets", api.ErrInput)
 	}
 	for _, e := range spec.Env {
 		if name, _, _ := strings.Cut(e, "="); slices.Contains(spec.Secrets, name) {
-			return c, fmt.Errorf("%w: %s is both a secret and an environment variable, which every member can read; remove the variable", api.ErrInput, name)
+			return nil, fmt.Errorf("%w: %s is both a secret and an environment variable; remove one of them", api.ErrInput, name)
 		}
 	}
-	if err := protocol.CheckSealedEnv(spec.SealedEnv); err != nil {
-		return c, fmt.Errorf("%w: %w", api.ErrInput, err)
-	}
-	c.Env = spec.SealedEnv
-	c.Shared = spec.ShareSealedEnv
-	c.Secrets, err = b.Secrets.Lookup(spec.Secrets)
-	return c, err
+	return b.Secrets.Lookup(spec.Secrets)
 }
 
-// inheritSecrets returns the current values of the secrets that an earlier job used, and the variables
-// that were sealed with them. It fails with api.ErrInput if another node submitted that job, whose
-// programs would then get this node's secrets. The exception is a job that shares its variables with this node.
-func (s *Service) inheritSecrets(ctx context.Context, earlier *protocol.Manifest) (c secret.Contents, err error) {
-	switch {
-	case earlier.Secrets == nil:
-		return c, nil
-	case earlier.Submitter != s.Cluster.ID() && len(earlier.Secrets.Stored()) == 0:
-		return s.sharedVariables(ctx, earlier)
-	case earlier.Submitter != s.Cluster.ID():
-		return c, fmt.Errorf("%w: the job uses secrets of node %s, so only that node can retry it", api.ErrInput, earlier.Submitter)
-	case earlier.Secrets.Env:
-		sealed, err := s.Store.Get(ctx, earlier.Secrets.Envelope)
-		if err != nil {
-			return c, fmt.Errorf("reading the job's sealed variables: %w", err)
-		}
-		if c, err = secret.Open(earlier, sealed, s.Cluster.Key()); err != nil {
-			return c, err
-		}
-	}
-	c.Secrets, err = s.Secrets.Lookup(earlier.Secrets.Stored())
-	return c, err
+func runsUserPrograms(spec *api.JobSpec) bool {
+	return slices.ContainsFunc(spec.Programs(), func(p *api.ProgramSpec) bool { return p.Kind != protocol.Builtin })
 }
 
-// sharedVariables returns the sealed variables of another node's job. It fails with api.ErrInput unless they are shared
-// with this node.
-func (s *Service) sharedVariables(ctx context.Context, earlier *protocol.Manifest) (secret.Contents, error) {
-	if !earlier.Secrets.Shared {
-		return secret.Contents{}, fmt.Errorf("%w: the job has sealed variables of node %s; retry it there, or submit the script again "+
-			"with your own", api.ErrInput, earlier.Submitter)
-	}
-	sealed, err := s.Store.Get(ctx, earlier.Secrets.Envelope)
-	if err != nil {
-		return secret.Contents{}, fmt.Errorf("reading the job's sealed variables: %w", err)
-	}
-	c, err := secret.Open(earlier, sealed, s.Cluster.Key())
-	if err != nil && earlier.Retry != nil { // this node has joined since
-		c, err = s.Keys.OpenShared(ctx, earlier.Retry.Job, earlier.Region, sealed)
-	}
-	if err != nil {
-		return secret.Contents{}, fmt.Errorf("%w: no node that is online has the key of the job's variables; start node %s, or "+
-			"submit the job again with --env NAME, which needs no key", api.ErrInput, earlier.Submitter)
-	}
-	return c, nil
-}
-
-// withSubmitters returns the recipients of a job, followed by the other members that may submit jobs, online or not.
-func (s *Service) withSubmitters(ctx context.Context, recipients []peer.ID) []peer.ID {
-	members := s.Cluster.Peers()
-	if len(s.Cluster.RegionContacts()) > 0 {
-		members, _ = s.Cluster.AllPeers(ctx) // the members of a silent region cannot retry the job
+// withRetriers returns the recipients of a job, followed by the other members that may retry it, online or not.
+func (s *Service) withRetriers(ctx context.Context, recipients []peer.ID, isShared bool) []peer.ID {
+	c := s.Cluster
+	members := c.Peers()
+	if isShared && len(c.RegionContacts()) > 0 { // the owner's machines in other regions ask for the key instead
+		members, _ = c.AllPeers(ctx) // the members of a silent region cannot retry the job
 	}
 	readers := slices.Clone(recipients)
 	for _, member := range members[:min(len(members), maxSubmitters)] {
-		if s.Cluster.MaySubmit(member.ID) == nil && !slices.Contains(recipients, member.ID) {
+		mayRetry := c.ActsFor(member.ID, c.ID()) || isShared && c.MaySubmit(member.ID) == nil
+		if mayRetry && !slices.Contains(recipients, member.ID) {
 			readers = append(readers, member.ID)
 		}
 	}
@@ -126,8 +80,8 @@ func (s *Service) seal(ctx context.Context, hold *storage.Hold, m *protocol.Mani
 	}
 
 	readers := recipients
-	if secrets.IsShared() {
-		readers = s.withSubmitters(ctx, recipients)
+	if secrets.MayFollow() {
+		readers = s.withRetriers(ctx, recipients, secrets.IsShared())
 	}
 	sealed, err := secret.Seal(m, secrets, readers)
 	if err != nil {

@@ -47,6 +47,9 @@ func checkSpec(s *api.JobSpec) error {
 			return fmt.Errorf("%w: the variable %s belongs to the mesh; choose a name that does not begin with %s", api.ErrInput, name, reservedEnv)
 		}
 	}
+	if err := cmp.Or(protocol.CheckEnv(s.Env), protocol.CheckSealedEnv(s.SealedEnv)); err != nil {
+		return fmt.Errorf("%w: %w", api.ErrInput, err)
+	}
 	return CheckRequire(s.Require)
 }
 

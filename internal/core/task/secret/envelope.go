@@ -39,13 +39,13 @@ type Contents struct {
 // IsEmpty reports whether there is nothing to seal.
 func (c Contents) IsEmpty() bool { return len(c.Secrets)+len(c.Env) == 0 }
 
-// MayFollow reports whether the contents are harmless enough for protocol.Secrets.Follows.
-func (c Contents) MayFollow() bool {
-	return len(c.Secrets) == 0 && !slices.ContainsFunc(c.Env, MayHoldCredential)
-}
+// MayFollow reports whether the contents allow protocol.Secrets.Follows.
+func (c Contents) MayFollow() bool { return len(c.Secrets) == 0 }
 
 // IsShared reports whether other submitters may open the envelope. That never holds for a credential.
-func (c Contents) IsShared() bool { return c.Shared && c.MayFollow() }
+func (c Contents) IsShared() bool {
+	return c.Shared && c.MayFollow() && !slices.ContainsFunc(c.Env, MayHoldCredential)
+}
 
 // Redacted returns the values that logs must not show.
 func (c Contents) Redacted() []string {
@@ -64,7 +64,8 @@ func (c Contents) Describe() *protocol.Secrets {
 	}
 	if len(c.Secrets) == 0 {
 		s.Names = []string{protocol.NoSecret}
-		s.Ordinary = !slices.ContainsFunc(c.Env, IsCredential)
+		s.Ordinary = true
+		s.Credentials = slices.ContainsFunc(c.Env, IsCredential)
 	}
 	return s
 }
@@ -102,7 +103,7 @@ func openWith(m *protocol.Manifest, sealed []byte, identity age.Identity) (Conte
 	if e.Submitter != m.Submitter || !bytes.Equal(e.Nonce, m.Nonce) || !slices.EqualFunc(e.Secrets, m.Secrets.Stored(), named) {
 		return Contents{}, ErrForeign
 	}
-	if err := cmp.Or(protocol.CheckSecrets(e.Secrets), protocol.CheckSealedEnv(e.Env)); err != nil {
+	if err := cmp.Or(protocol.CheckSecrets(e.Secrets), protocol.CheckEnvelopeEnv(e.Env)); err != nil {
 		return Contents{}, err
 	}
 	return Contents{Secrets: e.Secrets, Env: e.Env, Shared: m.Secrets.Shared}, nil

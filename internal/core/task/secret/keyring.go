@@ -104,7 +104,7 @@ func (k *Keyring) Wrap(m *protocol.Manifest, sealed []byte, to peer.ID) ([]byte,
 		return nil, ErrStays
 	}
 	identity, err := k.identityFor(m)
-	if err != nil && m.Secrets.Shared { // the manifest does not list the submitters that can open it
+	if err != nil { // the manifest does not list the nodes that can open it for a retry
 		identity, err = identityOf(k.key)
 	}
 	if err != nil {

@@ -109,10 +109,10 @@ func TestKeyIsBoundToItsJob(t *testing.T) {
 	}
 }
 
-func TestOnlyOrdinaryVariablesFollow(t *testing.T) {
-	for pair, want := range map[string]bool{"RATE=1": true, "HF_TOKEN=x": false, "INDEX=https://made-up@example.org": false} {
-		if got := (Contents{Env: []string{"A=1", pair}}).MayFollow(); got != want {
-			t.Errorf("%s: got %t", pair, got)
+func TestVariablesFollowButOnlyOrdinaryOnesAreShared(t *testing.T) {
+	for pair, isShared := range map[string]bool{"RATE=1": true, "HF_TOKEN=x": false, "INDEX=https://made-up@example.org": false} {
+		if c := (Contents{Env: []string{"A=1", pair}, Shared: true}); !c.MayFollow() || c.IsShared() != isShared {
+			t.Errorf("%s: follows: %t, shared: %t", pair, c.MayFollow(), c.IsShared())
 		}
 	}
 	if (Contents{Env: []string{"A=1"}, Secrets: []protocol.Secret{{Name: "B", Value: value}}}).MayFollow() {

@@ -176,12 +176,8 @@ func (m *Mesh) WhyUntrue(j *Job, candidates []Candidate) string {
 
 // MustEnd reports whether a job has to end once the faults have, or may wait for ever with a reason.
 func (m *Mesh) MustEnd(j *Job, now time.Time) bool {
-	// A credential stays with the workers that the submitter knew.
-	mayLackRecipient := j.hasCredential() && slices.ContainsFunc(m.faultsIn(j.Submitted, now), func(f *fault) bool {
-		return f.verb == story.Drain || f.verb == story.Lose
-	})
 	mayStart := j.After == nil || j.After.outcome != nil || m.MustEnd(j.After, now)
-	return m.CanRun(j) && mayStart && !mayLackRecipient
+	return m.CanRun(j) && mayStart
 }
 
 // Fail returns a failure of a job. Its traits are the job's features and the faults during its life.
