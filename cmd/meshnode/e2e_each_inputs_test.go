@@ -63,7 +63,6 @@ func namedVariablesTravel(t *testing.T, a, b *process) {
 		{[]string{"show"}, "x=7", ""},
 		{[]string{"--python-env", venv, "show {} | cat"}, "x=7", ""}, // its launcher runs in sh, which may drop functions
 		{append(most, "show {}; env | grep -c '^V[0-9]'"), "x=7\n256", ""},
-		{[]string{"echo {}=$TEST_TOKEN"}, "x=", "--secret TEST_TOKEN"},
 		{[]string{"--env", "TEST_TOKEN", "echo {}=$TEST_TOKEN"}, "x=correct-horse", ""},
 		{[]string{"--env", "_", "env | grep ^TEST_ | sort; : {}"}, "TEST_DEPTH=7\nTEST_OTHER=8", "TEST_TOKEN"},
 	} {
@@ -72,6 +71,9 @@ func namedVariablesTravel(t *testing.T, a, b *process) {
 			t.Errorf("%q printed %q, want %q", args, got, c.want)
 		}
 	}
+
+	b.expect(dir, 255, "add --env TEST_TOKEN", "each", "echo {}=$TEST_TOKEN", ":::", "x")
+	b.expect(dir, 1, "add --env TEST_TOKEN", "submit", "--", "echo ${TEST_TOKEN:-default}")
 
 	job := b.expect(dir, 3, "", "submit", "--wait", "--parsable", "--", "echo depth $TEST_DEPTH; exit 3")
 	a.expect(dir, 1, "retry it there", "job", "retry", job)

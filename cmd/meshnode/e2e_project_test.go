@@ -118,7 +118,7 @@ func TestWholeProject(t *testing.T) {
 	a.env = append(a.env, "HF_TOKEN="+mark, "LR="+sealed)
 
 	const code = `git log --format=%s; git -C deps/lib log --format=%s; git remote get-url origin; git diff --stat; ` +
-		`tr a-z A-Z <data/in; printenv LR | wc -c; grep -rl 'madeUp[C]' .; echo $HF_TOKEN.`
+		`tr a-z A-Z <data/in; printenv LR | wc -c; grep -rl 'madeUp[C]' .; env | grep HF_TOKEN; echo .`
 	for _, command := range []string{"submit --wait", "each -N0 --arg-file data/in", "each --nonall --on b"} {
 		args := append(strings.Fields(command), "--project=all", "--return", "data", "--", code)
 		got := a.expect(dir, 0, ".env, .netrc, deploy, data/token (may hold credentials)", args...)

@@ -176,7 +176,7 @@ class Executor(concurrent.futures.Executor):
         network: bool = False,
         secrets: placement.Names = (),
         mounts: placement.Names = (),
-        variables: bool = True,
+        variables: bool | None = None,
     ) -> None:
         if max_workers is not None and operator.index(max_workers) <= 0:
             raise ValueError("max_workers must be greater than 0")

@@ -103,8 +103,9 @@ class Pool(multiprocessing.pool.Pool):
         secrets: Names of secrets of the local node, which workers find in os.environ.
         mounts: Live directories of the shared tree that workers see, each as "mesh:/PATH:/TARGET".
             They are read-only unless ":rw" follows.
-        variables: Whether workers on other machines get the environment variables that this program has
-            started with, except credentials and those that describe a machine.
+        variables: Which of this program's environment variables workers on other machines get. By default, those
+            that its code names or a task looks up, and evident settings such as numbers. With True, all but
+            credentials and those that describe a machine. With False, only those that the program sets.
 
     Raises:
         MeshError: No node qualifies. The message gives the reason.
@@ -133,7 +134,7 @@ class Pool(multiprocessing.pool.Pool):
         network: bool = False,
         secrets: placement.Names = (),
         mounts: placement.Names = (),
-        variables: bool = True,
+        variables: bool | None = None,
     ) -> None:
         self._pool: Any = ()
         self._state = _stdlib.INIT

@@ -65,7 +65,7 @@ class Process(multiprocessing.process.BaseProcess):
         network: bool = False,
         secrets: placement.Names = (),
         mounts: placement.Names = (),
-        variables: bool = True,
+        variables: bool | None = None,
     ) -> None:
         from ._caller.program import check_options  # most workers do not need this module
 

@@ -132,7 +132,7 @@ class TestSandboxed(InheritanceTest):
             def nested(_=None):
                 with meshnode.Pool(1) as inner:
                     return inner.apply(rate)
-            for variables in True, False:
+            for variables in None, False:
                 with meshnode.Pool(1, variables=variables) as pool:
                     print(pool.apply(rate), pool.apply(nested))
                 print(*meshnode.submit(nested, [0], variables=variables).results())
@@ -156,7 +156,7 @@ class TestSandboxed(InheritanceTest):
         """
         names = ("ORDINARY", "API_TOKEN", "LANGCHAIN_API_KEY", "LD_SDK_KEY", "PYTHONANYWHERE_TOKEN")
         got = self.run_program(source, **dict.fromkeys(names, TOKEN))
-        self.expect(got, ["['ORDINARY', 'SET_HERE']", "['SET_HERE']", "['SET_HERE']"], r"not sent .*\(ORDINARY\)")
+        self.expect(got, ["['ORDINARY', 'SET_HERE']", "['SET_HERE']", "['SET_HERE']"])
         stored = (path for path in self.root.glob("*/.meshnode/**/*") if path.is_file())
         self.assertEqual([path for path in stored if TOKEN.encode() in path.read_bytes()], [])
 
@@ -169,17 +169,63 @@ class TestSandboxed(InheritanceTest):
         stored = (path for path in self.root.glob("*/.meshnode/**/*") if path.is_file())
         self.assertEqual([path for path in stored if TOKEN.encode() in path.read_bytes()], [])
 
-    def test_reading_a_withheld_variable_warns(self) -> None:
+    def test_only_the_variables_that_the_work_asks_for_travel(self) -> None:
         source = """
-            import shutil
-            def read():
-                shutil.get_terminal_size()  # a library that reads COLUMNS
-                return os.getenv("API_TOKEN"), "ENV" in os.environ, os.getenv("UNSET")
+            def names(_=None):
+                return sorted(name[2:] for name in os.popen("env | cut -d= -f1").read().split() if name[:2] == "T_")
+            def computed(_=None):
+                return os.getenv("T_" + "COMPUTED")
+            def nested():
+                with meshnode.Pool(1) as inner:
+                    return inner.apply(computed)
+            t_mode = "the name of a field"
             with meshnode.Pool(1) as pool:
-                print(pool.apply(read))
+                print(*pool.apply(names), pool.apply(nested), pool.apply(computed), *pool.apply(names))
+            print(*meshnode.submit(names, [0]).results()[0])
+            print(*meshnode.submit(computed, [0]).errors().values())
+            with meshnode.Pool(1, variables=True) as pool:
+                print(*pool.apply(names))
         """
-        got = self.run_program(source, API_TOKEN=TOKEN, OTHER_TOKEN=TOKEN, ENV="live", COLUMNS="80")
-        self.expect(got, ["(None, False, None)"], "API_TOKEN, which looks like a cred", "ENV, which describes this")
+        given = {"T_NUMBER": "5", "T_MODE": "fast", "T_COMPUTED": "late", "T_OTHER": "x", "T_TOKEN": "1", "T_PIN": "1"}
+        output, errors = self.run_program(source, **given)
+        self.assertIn("T_COMPUTED, which the job was not sent", output.pop(2))
+        want = ["MODE NUMBER late late COMPUTED MODE NUMBER", "MODE NUMBER", "COMPUTED MODE NUMBER OTHER PIN"]
+        self.expect((output, errors), want)
+
+    def test_the_programs_code_does_not_fall_back_to_a_default(self) -> None:
+        source = """
+            import own, shutil
+            def read(name):
+                return os.getenv(name, "default")
+            def in_package(_):
+                assert os.path.expandvars("$API_TOKEN") == "$API_TOKEN", "absent"
+                return shutil.get_terminal_size().columns
+            def fails(_):
+                raise ValueError(in_package(0))
+            os.environ["SET_TOKEN"] = "made-up"
+            def given(result):
+                if isinstance(result, Exception):
+                    raise result
+                return result
+            def outcome(get):
+                try:
+                    return get()
+                except meshnode.MeshError as e:
+                    return "failed" if "pass secrets=" in str(e) else e
+                except ValueError as e:
+                    return e, "(API_TOKEN)" in e.__notes__[0]
+            with meshnode.Pool(1) as pool:
+                calls = [(read, n) for n in ("API_TOKEN", "SET_TOKEN", "ENV", "UNSET")]
+                calls += [(own.read, 0), (os.getenv, "API_TOKEN"), (in_package, 0), (fails, 0)]
+                print(*(outcome(lambda: pool.apply(f, (item,))) for f, item in calls))
+                job = meshnode.submit(lambda call: call[0](call[1]), calls[:5] + calls[6:])
+                results = job.results(return_exceptions=True)
+                results.insert(5, meshnode.submit(os.getenv, ["API_TOKEN"]).errors()[0])
+                print(*(outcome(lambda: given(result)) for result in results))
+        """
+        module = "import os\ndef read(_):\n    return 'API_TOKEN' in os.environ"
+        got = self.run_program(source, module, API_TOKEN=TOKEN, OTHER_TOKEN=TOKEN, ENV="live", COLUMNS="33")
+        self.expect(got, ["failed failed live default failed failed 80 (ValueError(80), True)"] * 2)
 
     def test_secrets_are_not_passed_on(self) -> None:
         node = [machines.BINARY, "--dir", str(self.laptop / ".meshnode")]

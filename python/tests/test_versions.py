@@ -472,7 +472,7 @@ class TestVersions(KnobsTest):
             import knobs, random
             from meshnode.spark import SparkContext
             def view(x):
-                return knobs.RATE, os.environ["SIZE"], os.environ.get("API_TOKEN")
+                return knobs.RATE, os.environ["SIZE"], dict(os.environ).get("API_TOKEN")
             open("knobs.py", "a").write("raise ImportError")
             knobs.RATE, os.environ["SIZE"], os.environ["API_TOKEN"] = 5, "large", "x" * 20
             print(*meshnode.submit(view, [0]).results())
@@ -483,7 +483,6 @@ class TestVersions(KnobsTest):
             meshnode.submit(lambda x: generator.random(), [0]).results()
             """,
             ["(5, 'large', None)", "(6, 'large', None)", "(7, 'large', None)"],
-            "credentials are not sent to workers .API_TOKEN",
             "copy of the random generator generator",
         )
 

@@ -52,8 +52,8 @@ def error_of(pool, function, *args):
 
 
 with meshnode.Pool(1, nodes=["a"]) as pool:
-    seen = pool.map(os.getenv, ["CALLER_RATE", "CALLER_TOKEN"])
-    assert seen == ["5", None], seen
+    assert pool.apply(os.getenv, ["CALLER_RATE"]) == "5"
+    assert "looks like a credential" in error_of(pool, os.getenv, "CALLER_TOKEN")
     assert pool.apply(os.getcwd) != os.getcwd()
     assert "--sandbox-read" in error_of(pool, open, key)
     assert "network=True" in error_of(pool, connect)

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/base/quantity"
 	"github.com/meshnode/meshnode/internal/core/task/secret"
 	"github.com/meshnode/meshnode/internal/core/task/shellcmd"
@@ -52,6 +53,18 @@ type Report struct {
 	// LeftOut has all that are not sent, except for those that a worker has its own values for.
 	LeftOut protocol.LeftOut
 	Flags   []string // those of submit that solve some of Problems
+
+	missed []string // the credentials that the script uses, and that are not sent
+}
+
+// Err returns an error if the job must not run, because its script uses a credential that the user has not named.
+func (r Report) Err() error {
+	if len(r.missed) == 0 {
+		return nil
+	}
+	name := r.missed[0]
+	return cause.WithHint(fmt.Errorf("the script uses $%s, and a credential is sent only if you name it", strings.Join(r.missed, ", $")),
+		fmt.Sprintf("add --env %[1]s, or run meshnode secret set %[1]s and add --secret %[1]s; to run without it, use env -u %[1]s", name))
 }
 
 // heir collects the variables of one job.
@@ -165,9 +178,7 @@ func (h *heir) addNamed(script string, export Export) []string {
 		case !isSet || h.taken[name] || provided.MatchString(name):
 		case isFiltered && suitsProject(name, value): // addOrdinary decides
 			if mayHoldCredential(name, value) {
-				h.problemf("the script uses $%[1]s, which looks like a credential and is not sent; "+
-					"run meshnode secret set %[1]s and add --secret %[1]s, or add --env %[1]s", name)
-				h.Flags = append(h.Flags, "--secret "+name)
+				h.missed = append(h.missed, name)
 			}
 		case scope != None && !describesMachine(name):
 			h.add(name, value)

@@ -49,6 +49,9 @@ func (p *Steps) applySlurm(ctx context.Context, d *Description) ([]slurm.Depende
 		t.Notes = slices.Concat(t.Notes, d.variables.Sealed, d.variables.Notes)
 		report(p.Notify, d.variables.Problems)
 	}
+	if err := d.variables.Err(); err != nil {
+		return nil, err
+	}
 	d.Begin = cmp.Or(d.options.Begin, t.Begin)
 	if t.TestOnly {
 		d.DryRun = true

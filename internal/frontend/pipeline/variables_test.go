@@ -70,15 +70,15 @@ func TestPassPlainVariables(t *testing.T) {
 	t.Setenv("TEST_TOKEN", "correct-horse")
 	t.Setenv("TEST_REPO", "https://correct-horse@host")
 	for _, c := range []struct {
-		job           Plain
-		secrets       []string
-		sealed, flags string
+		job            Plain
+		secrets        []string
+		sealed, missed string
 	}{
 		{job: Plain{Code: "true"}},
 		{job: Plain{Code: "echo $TEST_DEPTH"}, sealed: "TEST_DEPTH=7"},
 		{job: Plain{Code: "echo $TEST_DEPTH $TEST_TOKEN"}, secrets: []string{"TEST_TOKEN"}, sealed: "TEST_DEPTH=7"},
-		{job: Plain{Code: "echo $TEST_TOKEN $TEST_REPO"}, flags: "--secret TEST_REPO --secret TEST_TOKEN"},
-		{job: Plain{Code: "echo $TEST_TOKEN", All: true}, sealed: "TEST_DEPTH=7 TEST_UNNAMED=1", flags: "--secret TEST_TOKEN"},
+		{job: Plain{Code: "echo $TEST_TOKEN $TEST_REPO"}, missed: "$TEST_REPO, $TEST_TOKEN"},
+		{job: Plain{Code: "echo $TEST_TOKEN", All: true}, sealed: "TEST_DEPTH=7 TEST_UNNAMED=1", missed: "$TEST_TOKEN"},
 	} {
 		spec := api.JobSpec{Secrets: c.secrets}
 		report := PassPlainVariables(&spec, c.job)
@@ -86,8 +86,8 @@ func TestPassPlainVariables(t *testing.T) {
 		if strings.Join(sealed, " ") != c.sealed || spec.ShareSealedEnv || len(spec.Env) > 0 {
 			t.Errorf("%+v: sealed %q (shared: %t), and in clear text %q", c, sealed, spec.ShareSealedEnv, spec.Env)
 		}
-		if strings.Join(report.Flags, " ") != c.flags || len(report.Problems) != len(report.Flags) {
-			t.Errorf("%+v: got the flags %q and the problems %q", c, report.Flags, report.Problems)
+		if err := report.Err(); (err != nil) != (c.missed != "") || !strings.Contains(fmt.Sprint(err), c.missed) {
+			t.Errorf("%+v: the error is %v", c, err)
 		}
 	}
 }

@@ -60,7 +60,7 @@ class Settings(NamedTuple):
     files: tuple[str, ...] = ()  # from project_files.check
     reserve: Mapping[str, Any] = {}  # from placement.check
     secrets: tuple[str, ...] = ()  # names
-    variables: bool = True  # whether workers on other machines get those that the program has started with
+    variables: bool | None = None  # see variables.Selection
     reducer: values.Reducer = None
     on_start: Callable[[Link, int], None] | None = None  # receives each new worker's link and process ID
     on_end: Callable[[], None] = lambda: None  # runs when the last session has ended
@@ -72,7 +72,7 @@ def check_options(
     env: str = package_source.CALLER,
     files: project_files.Paths = (),
     secrets: placement.Names = (),
-    variables: bool = True,
+    variables: bool | None = None,
     **needs: Any,
 ) -> dict[str, Any]:
     """Validates the keywords in placement.OPTIONS, and returns them as fields of Settings."""
@@ -160,6 +160,7 @@ class Program:
             "files": _files,
             "data": lambda link, path: modules.data(path),
             "source": _source,
+            "variable": lambda link, name: self._variables.provide(name),
             "module_source": lambda link, digest: origins.sources[digest],
             "bundle": lambda link, *args: present(self.definitions.bundle(*args)),
             "snapshot": lambda link, number: present(self.definitions.snapshot(number)),
@@ -177,7 +178,6 @@ class Program:
         inline: dict[str, Callable[..., Any]] = {
             "print": self._print,
             "log": self._log_handlers.handle,
-            "variable_missed": lambda link, *args: self._variables.missed(*args),
             "stray": self._workspaces.receiver.report.update,
             "files_missed": self._workspaces.missed,
             "initialized": self._initialized,

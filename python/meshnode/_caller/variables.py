@@ -1,25 +1,30 @@
 """Selects the environment variables that workers get.
 
 The meshnode program has the only filter, which is that of submit --project=all. A worker that shares this
-machine needs none, and gets all variables. Any other gets the ordinary ones when it starts. It also follows
-what the program assigns (see versions), unless that is a credential. Without a verdict, a variable stays here.
+machine needs none, and gets all variables. Any other starts with the evident settings and the ordinary variables
+that the program's code names, and may ask for the rest of those. It also follows what the program assigns (see
+versions), unless that is a credential. Without a verdict, a variable stays here.
 """
 
 from __future__ import annotations
 
 import contextlib
+import functools
+import linecache
 import os
+import re
+import sys
 import threading
 from collections.abc import Container, Iterable, Mapping
 from typing import NamedTuple
 
 from .._client import receiver_process
 from .._packages import modules
-from .._pickling import origins
+from .._pickling import origins, values as pickled
 from .._pickling.unpickling import Bundle
 from .._system import variables
 from .._system.output import first_few, report_once
-from .._system.variables import CREDENTIAL, OF_MACHINE, ORDINARY, UNKNOWN
+from .._system.variables import CREDENTIAL, OF_MACHINE, ORDINARY, UNKNOWN, WITHHELD
 
 # A notebook's kernel sets it to a module that draws into the notebook.
 _NEVER = ("MPLBACKEND",)
@@ -27,17 +32,11 @@ _NEVER = ("MPLBACKEND",)
 # The most verdicts that are remembered.
 _MAX_VERDICTS = 4096
 
-_SECRET_REMEDY = "store them with meshnode secret set, and pass secrets=[...]"
-_REASONS = {
-    CREDENTIAL: "looks like a credential and is not sent: store it with meshnode secret set, and pass secrets=[...]",
-    OF_MACHINE: "describes this machine and is not sent: pass its value as an argument",
-    UNKNOWN: "may be a secret and is not sent: pass its value as an argument",
-}
-
 
 class _Verdict(NamedTuple):
     kind: str
     sealable: bool
+    is_setting: bool = False  # it is so evidently harmless that it travels unasked
 
 
 _verdicts: dict[tuple[str, str], _Verdict] = {}
@@ -46,19 +45,21 @@ _verdicts: dict[tuple[str, str], _Verdict] = {}
 class Selection:
     """The variables of this moment, for the workers of one pool or job.
 
-    Without sends_all, they get only what the program assigns. reserved names those that they get in another way.
+    option is the keyword variables. If it is False, they get only what the program assigns. reserved names those that
+    they get in another way. sources are the program's modules that it has not imported.
     """
 
-    def __init__(self, sends_all: bool, reserved: Container[str]) -> None:
-        environment = os.environ if sends_all else {}
+    def __init__(self, option: bool | None, reserved: Container[str], sources: Iterable[bytes] = ()) -> None:
+        self._sends_all, self._sources = option is True, sources
+        inherits = option is not False
+        environment = os.environ if inherits else {}
         present = {name: value for name, value in environment.items() if name not in reserved and name not in _NEVER}
         self.candidates = {name: present[name] for name in _passable(present)}
         # By name, the kinds of those that the filter will not see.
-        self._excluded = {name: kind for name, kind in variables.withheld.items() if sends_all and name not in reserved}
+        self._excluded = {name: kind for name, kind in variables.withheld.items() if inherits and name not in reserved}
         if variables.inherited is None:
             unknown = (name for name in present if name not in self.candidates and not name.startswith("MESHNODE_"))
             self._excluded.update(dict.fromkeys(unknown, UNKNOWN))
-        self._reported: set[str] = set()
 
     def prepare(self) -> None:
         """Asks the filter in the background, so that divide need not wait for its process to start."""
@@ -75,43 +76,67 @@ class Selection:
     def divide(self) -> tuple[dict[str, str], dict[str, str]]:
         """Returns the variables that a worker on another machine starts with, and the kinds of those that it lacks."""
         kinds = _kinds(self.candidates)
-        values = {n: v for n, v in self.candidates.items() if kinds[n] == ORDINARY and not _is_librarys(n, v)}
-        withheld = {name: kind for name, kind in kinds.items() if kind != ORDINARY}
+        kinds = {n: kind for n, kind in kinds.items() if kind != ORDINARY or not _is_librarys(n, self.candidates[n])}
+        values = {n: self.candidates[n] for n, kind in kinds.items() if kind == ORDINARY and self._is_wanted(n)}
+        withheld = {name: kind for name, kind in kinds.items() if name not in values}
         return values, {**self._excluded, **withheld}
 
+    def provide(self, name: str) -> str | None:
+        """Returns a variable that a task has looked up, unless it is a credential."""
+        if name in self.candidates:
+            value = self.candidates[name]
+            return value if _kinds({name: value})[name] in (ORDINARY, OF_MACHINE) else None
+        if self._excluded.get(name) in (ORDINARY, OF_MACHINE) and variables.ask is not None:
+            return variables.ask(name)  # this process is a worker, and has not needed it
+        return None
+
+    def foresee(self, withheld: Mapping[str, str]) -> dict[str, str]:
+        """Returns the withheld variables that the code quotes, for the tasks of a job, which cannot ask."""
+        names = (name for name in withheld if self._quotes(name))
+        return {name: value for name in names if (value := self.provide(name)) is not None}
+
+    def _is_wanted(self, name: str) -> bool:
+        """Reports whether an ordinary variable travels before any task has looked it up."""
+        value = self.candidates[name]
+        if self._sends_all or variables.approved.get(name) == value:
+            return True
+        return _classify({name: value})[name].is_setting or os.fsencode(name).upper() in self._words
+
+    def _quotes(self, name: str) -> bool:
+        return any(os.fsencode(quote + name + quote) in self._code for quote in "'\"")
+
+    @functools.cached_property
+    def _code(self) -> bytes:
+        """The source of the program's own code."""
+        paths = {getattr(sys.modules["__main__"], "__file__", None) or "", *list(pickled.sent_files)}
+        texts = ["".join(linecache.getlines(path)) for path in paths]
+        texts += getattr(sys, "orig_argv", ())  # for python -c
+        encoded = (text.encode(errors="replace") for text in texts)
+        return b"\n".join([*encoded, *list(origins.sources.values()), *self._sources])
+
+    @functools.cached_property
+    def _words(self) -> set[bytes]:
+        """The words of that code in upper case, because a class of settings names its variables in lower case."""
+        return set(re.findall(rb"\w+", self._code.upper()))
+
     def without_credentials(self, bundle: Bundle) -> Bundle:
-        """Returns a bundle for a worker on another machine. It deletes a variable that has become a credential."""
+        """Returns a bundle for a worker on another machine. It withholds a variable that has become a credential."""
         if bundle.changes is None or not bundle.changes.variables:
             return bundle
         kinds = _kinds({name: value for name, value in bundle.changes.variables.items() if value})
-        withheld = sorted(name for name, kind in kinds.items() if kind in (CREDENTIAL, UNKNOWN))
-        if names := [name for name in withheld if kinds[name] == CREDENTIAL]:
-            text = f"warning: variables that look like credentials are not sent to workers ({first_few(names)})"
-            report_once(("withheld", *names), f"{text}: {_SECRET_REMEDY}")
-            self._reported.update(names)
-        sent = {**bundle.changes.variables, **dict.fromkeys(withheld)}
+        withheld = {name: WITHHELD + kind for name, kind in kinds.items() if kind in (CREDENTIAL, UNKNOWN)}
+        sent = {**bundle.changes.variables, **withheld}
         return bundle._replace(changes=bundle.changes._replace(variables=sent))
 
-    def seal(self, bundle: Bundle | None) -> tuple[dict[str, str], Bundle | None]:
-        """Returns the sealed variables of a job, and its bundle without them."""
-        values, _ = self.divide()
+    def seal(self, bundle: Bundle | None) -> tuple[dict[str, str], dict[str, str]]:
+        """Is like divide for the tasks of a job, whose bundle changes some variables once they have started."""
+        values, withheld = self.divide()
         changed = bundle.changes.variables if bundle and bundle.changes else {}
-        values.update({name: value for name, value in changed.items() if value is not None})
+        values.update({n: v for n, v in changed.items() if v is not None and not v.startswith(WITHHELD)})
         verdicts = _classify(values)
         sealed = {name: value for name, value in values.items() if verdicts[name].sealable}
-        for name in sorted(values.keys() - sealed.keys() - changed.keys()):
-            if name.isidentifier() and verdicts[name].kind != UNKNOWN:
-                text = f"warning: the job does not get the variable {name}, which is too long or is not UTF-8"
-                report_once(("unsealable", name), f"{text}: pass its value as an argument")
-        if bundle is None or bundle.changes is None:
-            return sealed, bundle
-        rest = {name: value for name, value in changed.items() if name not in sealed}
-        return sealed, bundle._replace(changes=bundle.changes._replace(variables=rest))
-
-    def missed(self, name: str, kind: str) -> None:
-        """Warns that a task has looked for a variable that was withheld."""
-        if name not in self._reported:
-            report_once(("missed", name), f"warning: a task has read the variable {name}, which {_REASONS[kind]}")
+        unsealable = dict.fromkeys(values.keys() - sealed.keys(), ORDINARY)
+        return sealed, {n: kind for n, kind in {**withheld, **unsealable}.items() if n not in sealed}
 
 
 def _passable(names: Iterable[str]) -> list[str]:
@@ -163,5 +188,5 @@ def _ask(values: Mapping[str, str]) -> dict[str, _Verdict]:
     if len(_verdicts) > _MAX_VERDICTS:
         _verdicts.clear()
     for pair, found in zip(pairs, classes):
-        known[pair[0]] = _verdicts[pair] = _Verdict(found["kind"], found["sealable"])
+        known[pair[0]] = _verdicts[pair] = _Verdict(found["kind"], found["sealable"], found.get("setting", False))
     return known

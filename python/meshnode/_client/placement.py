@@ -82,9 +82,9 @@ def check_secrets(secrets: Names) -> tuple[str, ...]:
         raise TypeError('secrets must be a list of names, such as ["API_TOKEN"]; see: meshnode secret --help') from None
 
 
-def check_variables(option: bool) -> bool:
+def check_variables(option: bool | None) -> bool | None:
     """Returns the keyword variables if it is valid. The error does not quote it, because it may hold values."""
-    if type(option) is not bool:
+    if option is not None and type(option) is not bool:
         raise TypeError("variables must be True or False: to give workers a variable, set it in os.environ")
     return option
 

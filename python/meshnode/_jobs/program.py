@@ -26,6 +26,7 @@ from .._system.machine import executable
 from .._system.variables import inherit
 from .._wire.frames import NUMBER
 from .._worker import importer
+from .._worker.variables import add_hint, watch
 from . import cipher, environment
 from .environment import Environment
 
@@ -71,6 +72,8 @@ class _Setup(NamedTuple):
     main: dict[str, Any]
     argv: list[str]
     sealed: tuple[str, ...] = ()  # the names of those variables
+    withheld: Mapping[str, str] = {}  # the kinds of the program's other variables
+    on_request: Mapping[str, str] = {}  # the values of those that a task may look up
 
 
 def ship(
@@ -86,13 +89,12 @@ def ship(
     checkpoint: bool = False,
     secrets: tuple[str, ...] = (),
     require: Mapping[str, Any] = {},
-    seals: bool = False,
+    inherits: bool | None = False,
 ) -> Shipped:
     """Prepares a program whose tasks call work() in the module entry.
 
     directory must exist until the job is submitted. packages and optional are passed to imports.select.
-    require is the job's, and selects the workers whose platform counts. With seals, the job must seal this
-    program's ordinary variables. Otherwise it gets only those that the program has set, in its answers.
+    require is the job's, and selects the workers whose platform counts. inherits is its keyword variables.
     """
     from .._caller.variables import Selection
     from .._pickling import imported, origins, values
@@ -105,9 +107,6 @@ def ship(
     if packed.held or packed.here or definitions.held:
         raise TypeError("a job outlives this program, so it cannot use its queues, pipes, locks or shared memory")
     (number,) = unpickling.BUNDLE.unpack_from(packed.data)
-    bundle, passed = definitions.bundle(number), Selection(seals, {*secrets, *variables})
-    bundle = bundle and passed.without_credentials(bundle)
-    sealed, bundle = passed.seal(bundle) if seals else ({}, bundle)
     for name, found in definitions.data.items():
         if imported.is_generator(found) and not imported.singletons(type(found)).get(id(found)):
             text = f"warning: every task gets a copy of the random generator {name}, and so draws the same numbers"
@@ -118,7 +117,6 @@ def ship(
     left_out = {m: name for m, name in selection.left_out.items() if env == package_source.CALLER or m == name}
 
     answers: dict[tuple[str, Any], Any] = {("snapshot", n): data for n, data in definitions.snapshots().items()}
-    answers["bundle", number] = bundle
     answers.update({("source", path): "".join(linecache.getlines(path)) for path in list(values.sent_files)})
     for name, (location, sent, omitted) in selection.modules.items():
         answers["locate", name] = location._replace(identities=[])  # a task never imports them in place
@@ -129,11 +127,16 @@ def ship(
     for origin in list(origins.known.values()):
         if (edited := origins.sources[origin.digest]) not in shipped:  # its file has been edited
             answers["module_source", origin.digest] = edited
+    passed = Selection(inherits, {*secrets, *variables}, shipped)
+    bundle = definitions.bundle(number)
+    answers["bundle", number] = bundle = bundle and passed.without_credentials(bundle)
+    sealed, withheld = passed.seal(None if inherits is False else bundle)
     build = _plan(env, names, source, require)
     build.warn()  # the tasks may not import all that this program has
     captured = environment.capture(names, source, build, files, checkpoint)
     own = list(selection.modules)
     setup = _Setup(packed.data, captured, own, left_out, modules.describe_main(), sys.argv, tuple(sealed))
+    setup = setup._replace(withheld=withheld, on_request=passed.foresee(withheld))
     shipment = _assemble(setup, build, answers, entry, directory, env, variables, [*names, *own])
     key = cipher.new_key()
     with open(shipment.files[0], "r+b") as file:
@@ -249,6 +252,7 @@ class Loaded:
         """Makes this process resemble the submitting program, and returns the shipped value."""
         setup = self._setup
         inherit({name: os.environ[name] for name in setup.sealed if name in os.environ}, filtered=True)
+        watch(setup.withheld, setup.on_request.get)
         unpickling.replace_main(self._ask, setup.main, setup.argv)
         self._explain = self._provider.install().explain
         importer.install(self._mirror, setup.modules, [])
@@ -256,6 +260,7 @@ class Loaded:
 
     def explained(self, error: BaseException) -> BaseException:
         """Adds a remedy to an error about a missing module or file. It gives up if the node is the cause."""
+        add_hint(error)
         if type(error) is FileNotFoundError and error.strerror and len(error.args) == 2:
             error.strerror += " (a job has only the files in its files argument, at their relative paths)"
             error.args = error.errno, error.strerror  # pickling uses args

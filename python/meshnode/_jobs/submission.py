@@ -52,7 +52,7 @@ class Options(NamedTuple):
     needs: dict[str, Any]  # the keywords from which require was derived
     secrets: tuple[str, ...]  # names
     checkpoint: bool
-    variables: bool = True
+    variables: bool | None = None
 
     @classmethod
     def check(
@@ -63,7 +63,7 @@ class Options(NamedTuple):
         chunksize: int | None = None,
         secrets: placement.Names = (),
         checkpoint: bool = False,
-        variables: bool = True,
+        variables: bool | None = None,
         **needs: Any,
     ) -> Options:
         if unknown := sorted(set(needs) - set(placement.KEYWORDS)):
@@ -92,7 +92,7 @@ class Options(NamedTuple):
             "chunksize": self.chunksize,
             "secrets": self.secrets,
             **({"checkpoint": True} if self.checkpoint else {}),  # earlier releases can retry the other jobs
-            **({} if self.variables else {"variables": False}),
+            **({} if self.variables is None else {"variables": self.variables}),
             **self.needs,
         }
 
@@ -181,7 +181,7 @@ def submit(
             checkpoint=options.checkpoint,
             secrets=tuple(options.secrets),
             require=options.require,
-            seals=options.variables,
+            inherits=options.variables,
         )
         lacking = sorted(set(header.get("sent", ())).difference(shipped.names, modules.BUNDLED))
         if lacking and options.env == package_source.CALLER:  # the mesh keeps them only while a job needs them

@@ -4,9 +4,13 @@ from __future__ import annotations
 
 import os
 import re
+from typing import Callable
 
 # The kinds of variables. The first three are those of the Go package jobenv.
 ORDINARY, OF_MACHINE, CREDENTIAL, UNKNOWN = "ordinary", "machine", "credential", "unknown"
+
+# Among a program's changes, a value that starts with this stands for one that is withheld. Its kind follows.
+WITHHELD = "\0"
 
 # In a task of a job, it lists the names of the job's secrets.
 SECRET_NAMES = "MESHNODE_SECRETS"
@@ -15,7 +19,8 @@ SECRET_NAMES = "MESHNODE_SECRETS"
 inherited: frozenset[str] | None = None  # the names that it started with; None if this process is no worker
 are_filtered = True  # whether its program applies the filter to all that it sends
 approved: dict[str, str] = {}  # the values that have passed that filter
-withheld: dict[str, str] = {}  # the kinds of those that have not
+withheld: dict[str, str] = {}  # the kinds of the program's other variables
+ask: Callable[[str], str | None] | None = None  # returns one of those, if the program gives it on request
 
 # Workers do not follow a program's assignments to these. The node or the worker's command sets them, or a terminal
 # or a notebook's kernel does.

@@ -47,13 +47,19 @@ class Follower:
     def apply(self, changes: Changes) -> None:
         before, self.changes = self.changes, changes
         for name in before.variables.keys() | changes.variables.keys():
+            if name not in before.variables:
+                variables.withheld.pop(name, None)  # its first value is no longer wanted
             original = self._variables.setdefault(name, os.environ.get(name))
             value = changes.variables.get(name, original)
             if name in self._pinned or (name in before.variables and before.variables[name] == value):
                 continue
             origins.first_variables.pop(name, None)  # this worker's own workers need it too
+            variables.withheld.pop(name, None)
             if value is None:
                 os.environ.pop(name, None)
+            elif value.startswith(variables.WITHHELD):
+                os.environ.pop(name, None)
+                variables.withheld[name] = value.removeprefix(variables.WITHHELD)
             else:
                 os.environ[name] = value
                 if variables.are_filtered:

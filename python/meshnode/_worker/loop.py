@@ -25,7 +25,7 @@ from .._wire import frames
 from .._wire.frames import GROUP, NUMBER, SECONDS, WARM_UP
 from .._wire.link import Link, LinkClosedError, Respond
 from .._wire.welcome import Welcome
-from . import changes, forks, group_runner, importer, signals, startup
+from . import changes, forks, group_runner, importer, signals, startup, variables
 from .output import Output
 
 # Tasks run in this subdirectory, so that what libraries write to HOME does not go to the program.
@@ -363,6 +363,7 @@ def _leave_if_unfit(error: BaseException | None) -> None:
 def _located(error: Exception) -> Exception:
     """Adds the name of the node to an error about a missing module or file."""
     sandbox.add_hint(error)
+    variables.add_hint(error)
     if isinstance(error, OSError):
         startup.add_file_hint(error)
     if not isinstance(error, ModuleNotFoundError) or error.name is None:

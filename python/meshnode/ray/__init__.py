@@ -41,7 +41,7 @@ def init(
     env: str = "caller",
     files: Paths = (),
     secrets: Sequence[str] = (),
-    variables: bool = True,
+    variables: bool | None = None,
     **others: Any,
 ) -> contextlib.AbstractContextManager[Any]:
     """Connects to this machine's node, or starts a private one. The first use of anything else does that too.

@@ -93,12 +93,16 @@ func (r *runner) reportInputs(env envplan.Plan, v variables, unsent []script.Uns
 
 // dryRun prints the commands that would run. For a project, it lists the files and variables on stderr.
 func dryRun(ctx context.Context, p *plan.Plan, width int, stdout, stderr io.Writer) error {
+	var v variables
 	p.OnBundle = func(b *bundle.Bundle) {
-		v := passVariables(p)
+		v = passVariables(p)
 		if p.Options.Project {
 			notice.PrintPreview(stderr, pipeline.NewPreview(&v.spec, b.SharedFiles(), slices.Concat(b.LeftOut(), v.LeftOut)))
 		}
 		v.reportProblems(p.Options, notice.Printer(stderr))
 	}
-	return p.DryRun(ctx, width, stdout)
+	if err := p.DryRun(ctx, width, stdout); err != nil {
+		return err
+	}
+	return v.Err()
 }

@@ -13,11 +13,17 @@ var (
 	credentialName = regexp.MustCompile(`(?i)(TOKEN|SECRET|PASSWORD|PASSWD|PASSPHRASE|CREDENTIALS?|(API|ACCESS|PRIVATE)_?KEY)(_|\d*$)|` +
 		`(^|_)(KEY|PASS|PW|AUTH|AUTHORIZATION|BEARER|COOKIE|JWT|PAT|DSN|WEBHOOK(_URL)?|CONNECTION_STRING)_?\d*$|_PWD$|` +
 		// Without a separator, only a prefix tells a password from BYPASS or LOWPASS.
-		`(SSH|DB|PG|SQL|REDIS|MONGO|FTP|SMTP|MAIL|LDAP|VNC|PROXY|ADMIN|ROOT|USER|KEY|STORE)(PASS|PWD?)_?\d*$`)
+		`(SSH|DB|PG|SQL|REDIS|MONGO|FTP|SMTP|MAIL|LDAP|VNC|PROXY|ADMIN|ROOT|USER|KEY|STORE)(PASS|PWD?)_?\d*$|` +
+		`^(BW_SESSION$|OP_SESSION_)|(^|_)(DB|PG|SQL|SMTP|LDAP|ADMIN|ROOT)_PASS_`)
+	// suggestiveName matches the names that a credential might have, although many settings have them too.
+	suggestiveName = regexp.MustCompile(`(?i)(^|_)(PASS[A-Z]*|PWD?|PIN|KEYS?|SECRETS?|AUTH|LOGIN|SESSION|CRED[A-Z]*|OTP|CODE|ACCOUNT)(_|\d*$)`)
+	// randomValue matches a long word in hexadecimal or base64. Under a suggestive name, it is a key if it has a digit.
+	randomValue = regexp.MustCompile(`^[A-Za-z0-9+][A-Za-z0-9+/]{23,}=*$`)
 	// locationName matches a variable that only says where a credential is.
 	locationName = regexp.MustCompile(`(?i)_(FILE|PATH|DIR)$`)
 	// credentialValue matches private keys and the tokens of common services, under any name.
-	credentialValue = regexp.MustCompile(`PRIVATE KEY-----|^(hf_|gh[pousr]_|github_pat_|glpat-|sk-|[sr]k_(live|test)_|AIza|npm_|pypi-|xox[abp]-|AKIA|eyJ)[\w.-]{16,}$`)
+	credentialValue = regexp.MustCompile(`PRIVATE KEY-----|^(hf_|gh[pousr]_|github_pat_|glpat-|sk-|[sr]k_(live|test)_|AIza|npm_|pypi-|xox[abp]-|AKIA|eyJ)[\w.-]{16,}$|` +
+		`^[\w.-]+:\S+@(tcp|unix)\(|://hooks\.|/api/webhooks/`) // a DSN of MySQL, and the URLs of webhooks
 	// embeddedPassword matches the password in a URL or a connection string.
 	embeddedPassword = regexp.MustCompile(`(?i)://[^/@:\s]*:([^/\s]+)@|\b(?:password|pwd|token|secret|api_?key|sig)=([^&;\s]+)`)
 	// httpLogin matches a header that authorizes a request, and a URL whose user may be a token.
@@ -30,11 +36,15 @@ func MayHoldLogin(text string) bool { return httpLogin.MatchString(text) }
 // IsCredential reports whether NAME=VALUE looks like a password, a token or a key.
 func IsCredential(pair string) bool {
 	name, value, _ := strings.Cut(pair, "=")
-	if credentialName.MatchString(name) && !locationName.MatchString(name) {
+	isKey := suggestiveName.MatchString(name) && randomValue.MatchString(value) && strings.ContainsAny(value, "0123456789")
+	if (isKey || credentialName.MatchString(name)) && !locationName.MatchString(name) {
 		return true
 	}
 	return credentialValue.MatchString(value) || embeddedPassword.MatchString(value)
 }
+
+// SuggestsCredential reports whether a variable's name alone is a reason not to send it unasked.
+func SuggestsCredential(name string) bool { return suggestiveName.MatchString(name) }
 
 // MayHoldCredential is like IsCredential, but errs on the safe side. It includes Git's configuration, whose variables
 // work only together.

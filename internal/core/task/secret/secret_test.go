@@ -104,7 +104,9 @@ func TestOnlyCredentialsAreRedacted(t *testing.T) {
 	for pair, want := range map[string]int{
 		"RATE=1": 0, "USE_AUTH=false": 0, "MAX_TOKENS=1000000": 0, "TOKENIZER=wordpiece": 0, "TOKEN_FILE=/run/token": 0,
 		"URL=https://example.org:8080/a@b": 0, "DB=postgres://ann:" + value + "@db/x": 2, "X=hf_abcdefghijklmnopqrstuvwxyz": 1,
-		"X=sk_live_abcdefghijklmnopqrstuvwxyz": 1,
+		"X=sk_live_abcdefghijklmnopqrstuvwxyz": 1, "BW_SESSION=made-up": 1, "OP_SESSION_lab=made-up": 1, "DB_PASS_PROD=made-up": 1,
+		"OPENAI_KEY_LAB=0123456789abcdef0123456789abcdef": 1, "DB=app:made-up@tcp(db:3306)/app": 1, "X=https://hooks.chat.invalid/a": 1,
+		"SORT_KEY_COLUMN=family": 0, "FIRST_PASS_MODE=thorough": 0, "SESSION_NAME=morning": 0,
 	} {
 		if got := (Contents{Env: []string{pair}}).Redacted(); len(got) != want {
 			t.Errorf("%s: %q are redacted, want %d values", pair, got, want)

@@ -123,7 +123,7 @@ func (j *Job) Capture(local program.Tree) {
 }
 
 // hasCredential reports whether the job is sent the credential that its script names.
-func (j *Job) hasCredential() bool { return j.Op.Has(story.Project) && j.Script.Has(program.Token) }
+func (j *Job) hasCredential() bool { return j.Script.Has(program.Token) }
 
 // slots returns how many slots each task takes.
 func (j *Job) slots() int {

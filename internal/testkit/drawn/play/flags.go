@@ -33,6 +33,9 @@ func (p *player) submitArgs(j *model.Job) []string {
 		}
 	}
 
+	if j.Script.Has(program.Token) && !j.Op.Has(story.Project) { // it would be refused
+		flags = append(flags, "--env="+program.Credential)
+	}
 	if j.Op.Has(story.Stdin) {
 		flags = append(flags, StdinFlag, "--env="+program.InputVariable+"=yes")
 	}
