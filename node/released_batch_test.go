@@ -42,13 +42,13 @@ func TestReleasedBatchWork(t *testing.T) {
 	})
 	t.Run("secret", func(t *testing.T) {
 		job, err := n.Submit(ctx, node.JobSpec{
-			Map:    api.ProgramSpec{Kind: protocol.Exec, Command: "printenv TOKEN"},
+			Map:    api.ProgramSpec{Kind: protocol.Exec, Command: "printenv TOKEN | tr a-z A-Z"},
 			Inputs: []string{"testdata/cabddc15.sh"}, Secrets: []string{"TOKEN"},
 		}, nil)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := awaitResult(ctx, t, n, job); got != "open sesame\n" {
+		if got := awaitResult(ctx, t, n, job); got != "OPEN SESAME\n" {
 			t.Errorf("the secret is %q", got)
 		}
 	})

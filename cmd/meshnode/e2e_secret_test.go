@@ -75,6 +75,10 @@ func TestSecrets(t *testing.T) {
 	a.run("job", "wait", retried)
 	expect(a, 0, "***", "job", "logs", retried)
 	expect(a, 0, "***", "submit", "--wait", "--secret", "TOKEN", "--", "printenv", "TOKEN")
+	const leaked = "its result contains the secret TOKEN"
+	expect(a, 255, leaked, "each", "--secret", "TOKEN", "echo {} $TOKEN", ":::", "x")
+	expect(a, 1, leaked, "run", "--secret", "TOKEN", "--map", "exec:printenv TOKEN", "--in", input)
+	expect(a, 1, leaked, "submit", "--wait", "--secret", "TOKEN", "--return", "leaked", "--", "printenv TOKEN >leaked")
 	expect(a, 1, "--memo", "run", "--secret", "TOKEN", "--memo", "--mode", "strict", "--map", "exec:cat", "--in", input)
 	expect(b, 1, "no secret TOKEN", "run", "--secret", "TOKEN", "--map", "exec:cat", "--in", input)
 

@@ -246,6 +246,17 @@ class TestSandboxed(InheritanceTest):
         got = self.run_program(source, RATE="5", PLAIN="the shell's")
         self.expect(got, ["(True, '5') (False, '5')"] * 2 + ["(False, '5')"])
 
+    def test_an_item_whose_result_contains_a_secret_fails(self) -> None:
+        node = [machines.BINARY, "--dir", str(self.laptop / ".meshnode")]
+        subprocess.run([*node, "secret", "set", "QUOTED"], input=b'a "quoted" word', check=True, capture_output=True)
+        source = """
+            def work(kind):
+                return kind([os.environ["QUOTED"]])
+            errors = meshnode.submit(work, [list, len, set], secrets=["QUOTED"]).errors()
+            print({item: "contains a secret" in str(error) for item, error in errors.items()})
+        """
+        self.expect(self.run_program(source), ["{0: True, 2: True}"])
+
     def test_nothing_travels_without_the_filter(self) -> None:
         source = """
             from unittest import mock

@@ -10,6 +10,7 @@ import (
 
 	"github.com/meshnode/meshnode/internal/core/task/program"
 	"github.com/meshnode/meshnode/internal/core/task/record"
+	"github.com/meshnode/meshnode/internal/core/task/secret"
 	"github.com/meshnode/meshnode/internal/core/task/shuffle"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -68,6 +69,8 @@ func failedIn(role string, err error) *Failed {
 		failed = &Failed{Kind: ran.Kind, Code: ran.Code, Text: ran.Text, Memory: ran.Memory, cause: err}
 	case errors.Is(err, record.ErrTooLong), errors.Is(err, record.ErrMalformed):
 		failed = &Failed{Kind: protocol.FailRecord, Text: "its output has an invalid record: " + err.Error(), cause: err}
+	case errors.As(err, new(*secret.LeakError)):
+		failed = &Failed{Kind: protocol.FailRecord, Text: err.Error(), cause: err}
 	case errors.Is(err, shuffle.ErrOrder), errors.Is(err, shuffle.ErrPartition):
 		failed = &Failed{Kind: protocol.FailRecord, cause: err, Text: fmt.Sprintf(
 			"%v; a combiner must print the keys that it reads, and no others", err)}

@@ -10,6 +10,7 @@ import (
 	"slices"
 
 	"github.com/meshnode/meshnode/internal/core/task/program"
+	"github.com/meshnode/meshnode/internal/core/task/secret"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -72,6 +73,9 @@ func (t *running) program(ctx context.Context, role string, p *protocol.Program,
 	if t.w.Manifest.Items > 0 {
 		sink.w = io.MultiWriter(out, t.itemWriter())
 	}
+	if t.writesResult(p) {
+		sink.w = secret.Guard(sink.w, t.secrets.Secrets)
+	}
 	log, err := t.startComparable(ctx, p, from, streams, sink)
 	t.log.Append(log)
 	for _, source := range sources {
@@ -86,6 +90,16 @@ func (t *running) program(ctx context.Context, role string, p *protocol.Program,
 		return failedIn(role, err)
 	}
 	return nil
+}
+
+// writesResult reports whether p's output is stored, and not only read by the next step.
+func (a *assignment) writesResult(p *protocol.Program) bool {
+	for i := range len(a.stage.Steps) - 1 {
+		if p == &a.stage.Steps[i] {
+			return false
+		}
+	}
+	return true
 }
 
 // generates reports whether p is the first step of a stage that has no input.

@@ -5,6 +5,7 @@ The node redacts a task's log in the same way; see the Go package internal/core/
 
 from __future__ import annotations
 
+import base64
 import io
 import json
 import os
@@ -24,6 +25,9 @@ _MARK = "***"
 
 # The length from which one line of a multi-line value is redacted by itself.
 _MIN_LINE = 8
+
+# The length from which a value must not appear in a result, as in the Go package secret.
+_MIN_GUARDED = 8
 
 # The sequences with which programs highlight text, also as repr and JSON quote them.
 _COLOR_CODE = r"(?:\x1b|\\x1b|\\u001b)\[[0-9;:]{0,64}[mK]"
@@ -49,7 +53,11 @@ class Secrets:
 
     def __init__(self, values: Iterable[str]) -> None:
         forms = set()
+        self._guarded: list[bytes] = []
         for value in values:
+            if len(os.fsencode(value.strip())) >= _MIN_GUARDED:
+                in_json = json.dumps(value.strip(), ensure_ascii=False)[1:-1]
+                self._guarded += [os.fsencode(value.strip()), os.fsencode(in_json)]
             lines = [line for line in map(str.strip, value.splitlines()) if len(line) >= _MIN_LINE]
             for text in (value, value.strip(), *lines):  # messages often quote their arguments
                 forms |= {text, repr(text)[1:-1], repr(os.fsencode(text))[2:-1], json.dumps(text)[1:-1]}
@@ -58,6 +66,13 @@ class Secrets:
     @classmethod
     def of_task(cls) -> Secrets:
         return cls(os.environ.get(name, "") for name in os.environ.get(NAMES, "").split(",") if name)
+
+    def are_in(self, fields: records.Record) -> bool:
+        """Reports whether an encoded result contains a secret. The node cannot see into its pickle."""
+        if not self._guarded:
+            return False
+        data = base64.b64decode(fields["pickle"]) if "pickle" in fields else records.line(fields)
+        return any(value in data for value in self._guarded)
 
     def text(self, text: str) -> str:
         return _hide(self._forms, text)

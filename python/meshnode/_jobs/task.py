@@ -142,6 +142,8 @@ class Task:
         except BaseException as e:
             text = f"the result {self._secrets.summary(value)} cannot be pickled ({self._message(e)})"
             return {"error": f"{text}: return plain data, or write a file", "cause": UNSENDABLE}
+        if self._secrets.are_in(fields):
+            return {"error": "the result contains a secret, and every member could read it", "cause": UNSENDABLE}
         return fields if "value" in fields else {"repr": records.summary(value), **fields}
 
     def _call(self, encoder: records.Encoder, function: Callable[[], Any]) -> tuple[Any, Record | None]:
