@@ -1,6 +1,7 @@
 package main
 
 import (
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -102,13 +103,13 @@ func newWebDAV(a *app) *cobra.Command {
 		details: `The server runs until Ctrl-C and works with the file managers of macOS, Windows and GNOME,
 office programs, rclone and curl.
 
-There are no passwords. The server listens on loopback only, but every user of this
-machine can read the tree through it, and change it unless --read-only is set.`,
+It listens on loopback only, and prints a URL with a new token. Clients log in with any
+user name, and with that token as the password.`,
 		example: `meshnode webdav
 # Then connect. In Finder, choose Go, Connect to Server, http://127.0.0.1:8081.
 # In GNOME Files, choose Other Locations, dav://127.0.0.1:8081.
-# In Windows, run net use M: http://127.0.0.1:8081. Or upload a file with curl.
-curl -T report.pdf http://127.0.0.1:8081/report.pdf`,
+# Or upload a file with curl, which asks for the token.
+curl -u meshnode -T report.pdf http://127.0.0.1:8081/report.pdf`,
 		onNode: o.serve(func(x *invocation, files *treefs.FS) error { return runWebDAV(x, files, listen, o) }),
 	})
 	o.addFlags(cmd)
@@ -121,6 +122,7 @@ func runWebDAV(x *invocation, files *treefs.FS, listen string, o *filesOptions) 
 	if err != nil {
 		return advice.Listen(err, "--listen", "or any free one with --listen 127.0.0.1:0")
 	}
-	fmt.Fprintf(x.out, "%s is at http://%s/ until Ctrl-C\n", o.files.Root, ln.Addr())
-	return webdav.Serve(x.ctx, ln, files, o.files.Log)
+	token := rand.Text()
+	fmt.Fprintf(x.out, "%s is at http://meshnode:%s@%s/ until Ctrl-C\n", o.files.Root, token, ln.Addr())
+	return webdav.Serve(x.ctx, ln, files, token, o.files.Log)
 }

@@ -77,12 +77,17 @@ func TestWebDAVCommand(t *testing.T) {
 	}
 	err := ready(t, run, func(line string) {
 		_, url, _ := strings.Cut(strings.TrimSuffix(line, " until Ctrl-C\n"), " at ")
-		r, _ := http.NewRequest(http.MethodPut, url+"x", strings.NewReader("x"))
-		answer, err := http.DefaultClient.Do(r)
-		if err != nil || answer.StatusCode != http.StatusCreated {
-			t.Fatalf("%q: %+v, %v", line, answer, err)
+		_, address, _ := strings.Cut(url, "@")
+		for url, want := range map[string]int{
+			url: http.StatusCreated, "http://" + address: http.StatusUnauthorized, "http://meshnode:wrong@" + address: http.StatusUnauthorized,
+		} {
+			r, _ := http.NewRequest(http.MethodPut, url+"x", strings.NewReader("x"))
+			answer, err := http.DefaultClient.Do(r)
+			if err != nil || answer.StatusCode != want {
+				t.Fatalf("%s: %+v, %v", url, answer, err)
+			}
+			answer.Body.Close()
 		}
-		answer.Body.Close()
 		http.DefaultClient.CloseIdleConnections()
 	})
 	if err != nil {

@@ -15,10 +15,11 @@ import (
 	"github.com/meshnode/meshnode/internal/compat/webdav"
 	"github.com/meshnode/meshnode/internal/feature/tree/treefs"
 	"github.com/meshnode/meshnode/internal/feature/tree/treefs/treefstest"
+	"github.com/meshnode/meshnode/internal/server/loopback"
 	"github.com/meshnode/meshnode/internal/testkit/needs"
 )
 
-// serve serves a tree and returns its URL.
+// serve serves a tree without a token, and returns its URL.
 func serve(t *testing.T, tree treefs.Tree, o treefs.Options) string {
 	t.Helper()
 	files, err := treefs.New(tree, o)
@@ -31,7 +32,7 @@ func serve(t *testing.T, tree treefs.Tree, o treefs.Options) string {
 	}
 	ctx, stop := context.WithCancel(context.Background())
 	done := make(chan error, 1)
-	go func() { done <- webdav.Serve(ctx, ln, files, nil) }()
+	go func() { done <- loopback.Serve(ctx, ln, webdav.New(files, nil), nil) }()
 	t.Cleanup(func() {
 		http.DefaultClient.CloseIdleConnections()
 		stop()
