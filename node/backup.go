@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/core/net/mesh/datadir"
 	"github.com/meshnode/meshnode/internal/feature/backup"
 )
 
@@ -28,5 +29,9 @@ func (n *Node) Backup(ctx context.Context, dir string, progress Progress) (Backe
 }
 
 func (n *Node) backupSource() backup.Source {
-	return backup.Source{Node: n.ID(), Dir: n.core.Config.Dir, Store: n.core.Store, Stall: backup.DefaultStall}
+	source := backup.Source{Node: n.ID(), Dir: n.core.Config.Dir, Store: n.core.Store, Stall: backup.DefaultStall}
+	if found, err := n.core.Secrets.Lookup([]string{datadir.PassphraseSecret}); err == nil { // most disks need none
+		source.Passphrase = found[0].Value
+	}
+	return source
 }

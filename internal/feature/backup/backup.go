@@ -45,6 +45,8 @@ type Source struct {
 	// Stall is how long the store keeps its garbage for a backup that makes no progress. If the store then deletes a
 	// block that the backup lacks, the backup starts over from a new snapshot.
 	Stall time.Duration
+	// Passphrase encrypts the keys on a disk without modes. If it is empty, a backup to such a disk fails.
+	Passphrase string
 }
 
 // To backs the node up to a directory, which must be new, empty, or an earlier backup of the same node. Progress
@@ -106,7 +108,7 @@ func (s *session) run(ctx context.Context, result *api.BackedUp) error {
 func (s *session) serve(ctx context.Context, w *writerProcess) (*outcome, error) {
 	stalled := time.AfterFunc(s.Stall, func() { s.snapshot.Retain(false) })
 	defer stalled.Stop()
-	if err := writeOrder(w.replies, s.Node, s.snapshot.Blocks); err != nil {
+	if err := writeOrder(w.replies, order{Node: s.Node, Passphrase: s.Passphrase}, s.snapshot.Blocks); err != nil {
 		return nil, w.failure(err)
 	}
 

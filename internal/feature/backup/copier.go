@@ -11,10 +11,12 @@ import (
 	"path/filepath"
 	"sync/atomic"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/disk"
 	"github.com/meshnode/meshnode/internal/base/fanout"
 	"github.com/meshnode/meshnode/internal/core"
 	"github.com/meshnode/meshnode/internal/core/job/pause"
+	"github.com/meshnode/meshnode/internal/core/net/mesh/datadir"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage"
 )
@@ -42,15 +44,19 @@ type copier struct {
 
 // run makes dir a backup of the node.
 func (c *copier) run(dir string) error {
-	node, blocks, err := c.node.readOrder()
+	o, blocks, err := c.node.readOrder()
 	if err != nil {
 		return err
 	}
-	if c.target, err = openTarget(node, c.source, dir); err != nil {
+	if c.target, err = openTarget(o.Node, c.source, dir); err != nil {
 		return err
 	}
 	defer c.target.close()
 
+	keys, err := c.encryptKeys(o.Passphrase)
+	if err != nil {
+		return err
+	}
 	if err := c.copyBlocks(blocks); err != nil {
 		return err
 	}
@@ -58,7 +64,7 @@ func (c *copier) run(dir string) error {
 	if err != nil {
 		return err
 	}
-	others := &mirror{copier: c}
+	others := &mirror{copier: c, found: datadir.Backup{Keys: keys}}
 	if err := others.mirrorAll(); err != nil {
 		return err
 	}
@@ -73,10 +79,27 @@ func (c *copier) run(dir string) error {
 	if err := c.target.commit(tables, others.found); err != nil {
 		return err
 	}
+	if keys != nil { // only now, because the earlier backup needs them
+		if err := c.target.removeKeyFiles(); err != nil {
+			return err
+		}
+	}
 	if err := c.pruneBlocks(blocks); err != nil {
 		return err
 	}
 	return others.omissions()
+}
+
+// encryptKeys returns the value of datadir.Backup.Keys, which is nil if the target can keep a file private.
+func (c *copier) encryptKeys(passphrase string) ([]byte, error) {
+	switch {
+	case c.target.hasModes():
+		return nil, nil
+	case passphrase == "":
+		return nil, fmt.Errorf("%w: the disk of %s has no permissions, so every user could read the node's keys; to encrypt them, "+
+			"run meshnode secret set %s, and keep that passphrase elsewhere", api.ErrInput, c.target.dir, datadir.PassphraseSecret)
+	}
+	return datadir.EncryptKeys(c.source, passphrase)
 }
 
 // copyBlocks copies the blocks that the target lacks. If the store has lost some of those, it copies the others and fails.

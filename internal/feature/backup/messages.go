@@ -19,8 +19,9 @@ import (
 // request at a time, and gets a reply and a frame of data for each but the last. Both run the same program.
 
 type order struct {
-	Node   peer.ID `cbor:"1,keyasint"`
-	Blocks int     `cbor:"2,keyasint"`
+	Node       peer.ID `cbor:"1,keyasint"`
+	Blocks     int     `cbor:"2,keyasint"`
+	Passphrase string  `cbor:"3,keyasint,omitempty"`
 }
 
 // request is a message of the writer. An empty one only asks whether the node still wants the backup.
@@ -78,9 +79,10 @@ func readMessage(r *bufio.Reader, message any) error {
 	return protocol.Decode(b, message)
 }
 
-func writeOrder(w io.Writer, node peer.ID, blocks []protocol.CID) error {
+func writeOrder(w io.Writer, o order, blocks []protocol.CID) error {
+	o.Blocks = len(blocks)
 	buffered := bufio.NewWriter(w) // Flush returns its first error
-	_ = protocol.WriteFrame(buffered, protocol.Encode(order{Node: node, Blocks: len(blocks)}))
+	_ = protocol.WriteFrame(buffered, protocol.Encode(o))
 	for _, block := range blocks {
 		_ = protocol.WriteFrame(buffered, []byte(block))
 	}
@@ -105,20 +107,19 @@ func newClient(requests io.Writer, replies io.Reader) *client {
 	return &client{requests: requests, replies: bufio.NewReader(replies)}
 }
 
-// readOrder returns the node and the blocks of its snapshot. It must be the first call.
-func (c *client) readOrder() (node peer.ID, blocks []protocol.CID, err error) {
-	var o order
+// readOrder returns the order and the blocks of the snapshot. It must be the first call.
+func (c *client) readOrder() (o order, blocks []protocol.CID, err error) {
 	if err := readMessage(c.replies, &o); err != nil {
-		return "", nil, err
+		return o, nil, err
 	}
 	for range o.Blocks {
 		b, err := protocol.ReadFrame(c.replies, protocol.MaxMessage)
 		if err != nil {
-			return "", nil, err
+			return o, nil, err
 		}
 		blocks = append(blocks, protocol.CID(b))
 	}
-	return o.Node, blocks, nil
+	return o, blocks, nil
 }
 
 // get returns a block, or storage.ErrNotFound if the node has lost it.

@@ -151,6 +151,9 @@ func (m *mirror) mirrorEntry(path string) error {
 }
 
 func (m *mirror) mirrorFile(path string, info fs.FileInfo) error {
+	if m.found.Keys != nil && slices.Contains(datadir.KeyFiles(), path) {
+		return nil
+	}
 	from, to := filepath.Join(m.source, path), m.target.path(path)
 	if info.Mode()&0o100 != 0 && !isNodes(path) {
 		m.found.Executables = append(m.found.Executables, path)

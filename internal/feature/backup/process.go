@@ -15,7 +15,7 @@ import (
 const (
 	// writerName is the first argument of a writer. Its number changes with the messages, because a system without /proc
 	// may run a newer program than the node's.
-	writerName = "meshnode-backup-1"
+	writerName = "meshnode-backup-2"
 	// The writer's descriptors. A program that embeds a node may print to its standard output before init runs.
 	requestsFD, repliesFD = 3, 4
 	// exitWait is how long the node waits for a writer to exit, and so to unlock the backup.

@@ -86,6 +86,22 @@ func (t *target) claim(node peer.ID) (err error) {
 	return t.earlier.Write(t.dir)
 }
 
+// hasModes reports whether the disk can keep a file private. Some file systems accept a mode and ignore it.
+func (t *target) hasModes() bool {
+	const private = 0o600
+	_ = os.Chmod(t.path(datadir.BackupFile), private) // only the outcome counts
+	info, err := os.Stat(t.path(datadir.BackupFile))
+	return err == nil && info.Mode().Perm() == private
+}
+
+// removeKeyFiles removes the keys that an earlier backup has left in clear text.
+func (t *target) removeKeyFiles() (err error) {
+	for _, name := range datadir.KeyFiles() {
+		err = errors.Join(err, os.RemoveAll(t.path(name)))
+	}
+	return err
+}
+
 // commit replaces the database and the description, which completes the backup. The new database has the files with the
 // given sorted names. Each is in stagedDir, or is in its place already.
 func (t *target) commit(names []string, description datadir.Backup) error {

@@ -38,6 +38,8 @@ type Backup struct {
 	Entries     []string          `json:"entries,omitempty"`
 	Executables []string          `json:"executables,omitempty"`
 	Links       map[string]string `json:"links,omitempty"` // the targets of symbolic links
+	// Keys replaces the KeyFiles on a disk without modes. It is an age file for a passphrase.
+	Keys []byte `json:"keys,omitempty"`
 }
 
 // IsBackup reports whether a directory is a backup from which no node has started.
@@ -120,6 +122,9 @@ func Restore(dir string) (wasBackup bool, err error) {
 // restoreAttributes gives the files in dir their modes, and creates the links.
 func (b Backup) restoreAttributes(dir string) error {
 	if err := protectKeys(dir); err != nil {
+		return err
+	}
+	if err := b.restoreKeys(dir); err != nil {
 		return err
 	}
 	if err := b.restoreModes(dir); err != nil {
