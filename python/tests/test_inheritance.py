@@ -257,6 +257,21 @@ class TestSandboxed(InheritanceTest):
         """
         self.expect(self.run_program(source), ["{0: True, 2: True}"])
 
+    def test_a_credential_file_travels_only_if_it_is_named(self) -> None:
+        source = """
+            os.makedirs("data/.aws")
+            for name in "rows.csv", ".env", "credentials.json", ".aws/config":
+                with open(f"data/{name}", "w") as file:
+                    file.write("made up")
+            def names(_=None):
+                return sorted(os.listdir("data"))
+            files = ["data", "data/.env"]
+            with meshnode.Pool(1, files=files) as pool:
+                print(*pool.apply(names))
+            print(*meshnode.submit(names, [0], files=files).results()[0])
+        """
+        self.expect(self.run_program(source), [".env rows.csv"] * 2, r"not sent \(data/.aws, data/credentials.json\)")
+
     def test_nothing_travels_without_the_filter(self) -> None:
         source = """
             from unittest import mock

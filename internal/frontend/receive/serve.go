@@ -12,6 +12,7 @@ import (
 	"strings"
 	"syscall"
 
+	"github.com/meshnode/meshnode/internal/core/data/credfile"
 	"github.com/meshnode/meshnode/internal/frontend/jobenv"
 	"github.com/meshnode/meshnode/internal/frontend/project"
 )
@@ -44,6 +45,7 @@ const (
 	actionReport action = "report" // completes the messages
 
 	actionClassify action = "classify" // the data is NAME=VALUE pairs, each followed by NUL; it opens no session
+	actionScreen   action = "screen"   // likewise, but the data is absolute paths
 )
 
 // request is a change to one path, or a piece of one. Names are bytes, because they need not be UTF-8.
@@ -75,6 +77,7 @@ type response struct {
 	Messages []string `json:"messages,omitempty"`
 
 	Classes []jobenv.Class `json:"classes,omitempty"` // one for each pair of actionClassify
+	Reasons []string       `json:"reasons,omitempty"` // one for each path of actionScreen; see credfile.Reason
 }
 
 // ServeIfAsked calls Serve and exits if a Python program has started this process for that. It ends with that
@@ -115,8 +118,9 @@ func Serve(in io.Reader, out io.Writer) error {
 				delete(sessions, number)
 			}
 		}
-		if q.Action == actionClassify {
-			if err := responses.Encode(classify(string(data))); err != nil {
+		if filter := filters[q.Action]; filter != nil {
+			items := strings.Split(strings.TrimSuffix(string(data), "\x00"), "\x00")
+			if err := responses.Encode(filter(items)); err != nil {
 				return err
 			}
 			continue
@@ -150,12 +154,24 @@ func readRequest(r *bufio.Reader) (q *request, data []byte, err error) {
 	return q, data, err
 }
 
-// classify answers actionClassify.
-func classify(pairs string) (a response) {
-	for pair := range strings.SplitSeq(strings.TrimSuffix(pairs, "\x00"), "\x00") {
+// filters answers the actions that ask what may travel.
+var filters = map[action]func(items []string) response{actionClassify: classify, actionScreen: screen}
+
+func classify(pairs []string) (a response) {
+	for _, pair := range pairs {
 		a.Classes = append(a.Classes, jobenv.Classify(pair))
 	}
 	return a
+}
+
+func screen(paths []string) response {
+	reasons := make([]string, len(paths))
+	for i, local := range paths {
+		if info, err := os.Stat(local); err == nil { // sending it reports the error
+			reasons[i] = credfile.Reason(local, info)
+		}
+	}
+	return response{Reasons: reasons}
 }
 
 // answer handles a request. The response names files as the program does, relative to its directory.

@@ -18,7 +18,7 @@ import shutil
 import tempfile
 import threading
 import time
-from collections.abc import Iterable, Iterator
+from collections.abc import Collection, Iterable, Iterator
 from typing import Any, Callable, Union
 
 from .._system import search_time
@@ -49,7 +49,7 @@ _TICK = 0.02
 
 
 def check(files: Paths) -> tuple[str, ...]:
-    """Returns the paths and patterns relative to the working directory, without those that others contain."""
+    """Returns the paths and patterns relative to the working directory, without those that others send."""
     if isinstance(files, (str, bytes, os.PathLike)):
         raise TypeError(f"files must be a list of paths, such as [{files!r}]")
     paths = set()
@@ -70,7 +70,11 @@ def check(files: Paths) -> tuple[str, ...]:
                 raise ValueError(f"files must name regular files or directories, not {match!r}")
         paths.add(path)
     directories = tuple(path + "/" for path in paths if os.path.isdir(path))
-    return tuple(sorted(path for path in paths if not path.startswith(directories)))
+    if inner := sorted(path for path in paths if path.startswith(directories)):
+        from . import credentials  # imported late, since workers do not need it
+
+        paths = paths.difference(inner).union(credentials.among(os.getcwd(), inner))
+    return tuple(sorted(paths))
 
 
 def in_tree(path: str) -> bool:
@@ -102,14 +106,17 @@ def base(home: str, path: str) -> str:
     return os.path.normpath(os.path.join(home, _split(path)[0]))
 
 
-def hint(root: str, sent: Iterable[str], missing: str) -> str:
+def hint(root: str, sent: Collection[str], missing: str) -> str:
     """Returns how to send a path that a task lacks, or "" if this machine lacks it too."""
     if not root or not os.path.exists(full := os.path.join(root, os.path.expanduser(missing))):
         return ""
     path, absolute = os.path.relpath(full, root), missing.startswith(("/", "~/"))
     if not contents.is_inside(_split(path)[1]):
         return "name its entries in the files argument, and use relative paths"
-    if not (path + "/").startswith(tuple(name + "/" for name in sent)):
+    from . import credentials  # imported late, since workers do not need it
+
+    is_below_sent = (path + "/").startswith(tuple(name + "/" for name in sent))
+    if not is_below_sent or (path not in sent and credentials.among(root, [path])):
         return f"pass files=[{path!r}]" + " and use that relative path" * absolute
     return f"use the relative path {path!r}" if absolute else "use a new pool to send it"
 
@@ -243,12 +250,15 @@ class Source:
 
     def read(self, path: str) -> FileSet:
         """Returns the version of a path that workers get."""
+        from . import credentials  # imported late, since workers do not need it
+
         with self.lock:
             if path not in self._snapshots:
                 matches = expand(self.root, path) or [path]
                 entries = list(dict.fromkeys(entry for match in matches for entry in list_entries(self.root, match)))
                 if key := next((e for e in entries if contents.is_key(os.path.join(self.root, e))), None):
                     raise ValueError(f"files must not include {key}, because its readers can impersonate a node")
+                entries = credentials.leave_out(self.root, path, entries, self.paths)
                 added = None if matches == [path] else functools.partial(self._added, path, set(matches))
                 changes = Changes((os.path.join(self.root, entry) for entry in entries), added)
                 changes.settle()
