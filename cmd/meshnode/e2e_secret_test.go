@@ -70,11 +70,15 @@ func TestSecrets(t *testing.T) {
 	script := expect(a, 0, "", "submit", "--secret", "TOKEN", "--", "sh", "-c", "printenv TOKEN; exit 3")
 	a.run("job", "wait", script)
 	expect(a, 0, "***", "job", "logs", script)
-	expect(b, 1, "only that node can retry it", "job", "retry", script)
+	expect(b, 1, "only its owner can retry it", "job", "retry", script)
 	retried := expect(a, 0, "", "job", "retry", script)
 	a.run("job", "wait", retried)
 	expect(a, 0, "***", "job", "logs", retried)
 	expect(a, 0, "***", "submit", "--wait", "--secret", "TOKEN", "--", "printenv", "TOKEN")
+	const leaked = "its result contains the secret TOKEN"
+	expect(a, 255, leaked, "each", "--secret", "TOKEN", "echo {} $TOKEN", ":::", "x")
+	expect(a, 1, leaked, "run", "--secret", "TOKEN", "--map", "exec:printenv TOKEN", "--in", input)
+	expect(a, 1, leaked, "submit", "--wait", "--secret", "TOKEN", "--return", "leaked", "--", "printenv TOKEN >leaked")
 	expect(a, 1, "--memo", "run", "--secret", "TOKEN", "--memo", "--mode", "strict", "--map", "exec:cat", "--in", input)
 	expect(b, 1, "no secret TOKEN", "run", "--secret", "TOKEN", "--map", "exec:cat", "--in", input)
 
