@@ -20,6 +20,9 @@ const (
 	// LevelSealing is the lowest level at which a node takes sealed variables of any name and size, also with Policy.Memo.
 	LevelSealing Level = 4
 
+	// LevelChoices is the lowest level at which a node follows a Resolved fact.
+	LevelChoices Level = 4
+
 	// CurrentLevel is that of this release. Every member has at least level 3, which is that of 0.6.0.
 	CurrentLevel Level = 4
 )

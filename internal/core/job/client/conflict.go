@@ -98,6 +98,8 @@ func (c *Client) Choose(ctx context.Context, job, root protocol.CID) error {
 		return fmt.Errorf("%w: %s is none of the results of job %s", api.ErrInput, root, job)
 	case !c.cluster.ActsFor(c.cluster.ID(), s.Submitter) && !c.isAdmin():
 		return fmt.Errorf("%w: job %s belongs to node %s", api.ErrNotSubmitter, job, s.Submitter)
+	case !c.cluster.AllHave(protocol.LevelChoices):
+		return fmt.Errorf("%w: a member of 0.6.0 would ignore the choice; update or remove it first", api.ErrInput)
 	}
 
 	choice := s.Contest.Choose(s.Contest.Successes[at])

@@ -9,7 +9,6 @@ import (
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/core/task/secret"
 	"github.com/meshnode/meshnode/protocol"
-	"github.com/meshnode/meshnode/scheduler"
 	"github.com/meshnode/meshnode/storage"
 )
 
@@ -25,7 +24,7 @@ func (b *builder) takeVariables(ctx context.Context, m *protocol.Manifest) (seal
 		b.Cluster.Discover(ctx) // so that the levels are known
 	}
 	// A node of 0.6.0 refuses some envelopes. While the mesh has one, Env stays in clear text where that is needed.
-	isUpgraded := b.allHaveLevel(protocol.LevelSealing)
+	isUpgraded := b.Cluster.AllHave(protocol.LevelSealing)
 	if spec.Policy.Memo && !isUpgraded && len(spec.SealedEnv) > 0 {
 		return nil, fmt.Errorf("%w: sealed variables can be combined with --memo once all members are updated", api.ErrInput)
 	}
@@ -50,15 +49,6 @@ func (b *builder) takeVariables(ctx context.Context, m *protocol.Manifest) (seal
 
 func needsLevelSealing(m *protocol.Manifest, sealed []string) bool {
 	return m.Policy.Memo || protocol.CheckSealedEnv(sealed) != nil
-}
-
-// allHaveLevel reports whether no member of this region is known to be below a level, online or not.
-func (s *Service) allHaveLevel(level protocol.Level) bool {
-	isOlder := func(n scheduler.Node) bool {
-		isKnown := n.Has.Cores > 0
-		return isKnown && !slices.Contains(n.Has.Labels, level.Label())
-	}
-	return !slices.ContainsFunc(slices.Concat(s.Cluster.Nodes(), s.Cluster.Absent()), isOlder)
 }
 
 // inheritSecrets returns the variables that an earlier job has sealed, and this node's current values of its secrets.

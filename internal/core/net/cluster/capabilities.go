@@ -140,6 +140,15 @@ func (c *Cluster) Nodes() []scheduler.Node {
 	return out
 }
 
+// AllHave reports whether no member of this region is known to be below a level, online or not.
+func (c *Cluster) AllHave(level protocol.Level) bool {
+	isOlder := func(n scheduler.Node) bool {
+		isKnown := n.Has.Cores > 0
+		return isKnown && !slices.Contains(n.Has.Labels, level.Label())
+	}
+	return !slices.ContainsFunc(slices.Concat(c.Nodes(), c.Absent()), isOlder)
+}
+
 // Node returns a member as the scheduler sees it.
 func (c *Cluster) Node(m view.Member) scheduler.Node {
 	has, partial := c.capabilitiesOf(m)
