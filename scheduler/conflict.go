@@ -12,19 +12,27 @@ import (
 // A success is never replaced (rule R32). This file finds the Final facts whose outputs differ, and follows the choice
 // between them. protocol.Contest has the rule itself, because a client applies it to the views of several nodes too.
 
+// Successes is the part of a plan that compares the job's successes, and follows a choice between them.
+type Successes struct{ plan *Plan }
+
+// Successes returns that part of the plan.
+func (p *Plan) Successes() Successes { return Successes{p} }
+
 // output returns the fingerprint of the results that count in a complete job.
-func (p *Plan) output() protocol.Fingerprint {
+func (all Successes) output() protocol.Fingerprint {
+	p := all.plan
 	if !p.traits.Commands { // only their reports have timings
 		return protocol.FingerprintOf(p.Root())
 	}
 	sum, data := xxhash.New(), DataStage(p.Manifest)
 	for index := range p.Manifest.Stages[data].Tasks {
-		_, _ = sum.Write(binary.BigEndian.AppendUint64(nil, uint64(p.outputOf(protocol.Key{Stage: data, Index: index})))) // never fails
+		_, _ = sum.Write(binary.BigEndian.AppendUint64(nil, uint64(all.outputOf(protocol.Key{Stage: data, Index: index})))) // never fails
 	}
 	return protocol.Fingerprint(sum.Sum64())
 }
 
-func (p *Plan) outputOf(k protocol.Key) protocol.Fingerprint {
+func (all Successes) outputOf(k protocol.Key) protocol.Fingerprint {
+	p := all.plan
 	result, _ := p.Result(k)
 	for _, e := range p.Ledger.tasks.get(k).receipts {
 		if output := e.open.Outcome().Output; e.open.Result == result && output != 0 {
@@ -88,7 +96,8 @@ func byChoiceRound(a, b statement) int {
 }
 
 // contest is like Ledger.contest, but names the workers of a job with one task.
-func (p *Plan) contest() protocol.Contest {
+func (all Successes) contest() protocol.Contest {
+	p := all.plan
 	c := p.Ledger.contest()
 	part, isOnly := p.onlyPart()
 	if c.IsZero() || !isOnly {
@@ -105,15 +114,16 @@ func (p *Plan) contest() protocol.Contest {
 
 // isUndecided reports whether the job is in conflict, or its results do not yet lead to the chosen root. No result of
 // a task that has several may then be shown as the one that counts.
-func (p *Plan) isUndecided() bool {
-	c := p.contest()
+func (all Successes) isUndecided() bool {
+	c := all.contest()
 	winner, isSettled := c.Winner()
-	return !c.IsZero() && (!isSettled || winner.Root != p.lastResult())
+	return !c.IsZero() && (!isSettled || winner.Root != all.plan.lastResult())
 }
 
 // UnreachedChoice returns the chosen root if the plan's results do not lead to it, and the plan does not know which
 // would. The caller should then pass the parts of that root to Adopt.
-func (p *Plan) UnreachedChoice() (root protocol.CID, ok bool) {
+func (all Successes) UnreachedChoice() (root protocol.CID, ok bool) {
+	p := all.plan
 	f := p.Ledger.chosenFinal()
 	if f == nil || p.Manifest.Mode == protocol.Strict {
 		return "", false
@@ -122,8 +132,9 @@ func (p *Plan) UnreachedChoice() (root protocol.CID, ok bool) {
 }
 
 // Adopt tells the plan which results the chosen root concatenates, so that Uphold restores them.
-func (p *Plan) Adopt(root protocol.CID, parts []protocol.CID) {
-	if chosen, isUnreached := p.UnreachedChoice(); !isUnreached || chosen != root {
+func (all Successes) Adopt(root protocol.CID, parts []protocol.CID) {
+	p := all.plan
+	if chosen, isUnreached := all.UnreachedChoice(); !isUnreached || chosen != root {
 		return
 	}
 	p.seal = seal{root: root}

@@ -132,10 +132,10 @@ func (d *Dependencies) noteOutput(job protocol.CID, output protocol.Fingerprint)
 }
 
 // basis returns the outcomes of dependencies that any Cleared fact records.
-func (p *Plan) basis() (all []protocol.Basis) {
+func (d *Dependencies) basis(l *Ledger) (all []protocol.Basis) {
 	seen := map[protocol.Basis]bool{}
-	for _, s := range p.Ledger.facts.job[protocol.Cleared] {
-		for _, b := range p.After.basisIn(s.open.Met) {
+	for _, s := range l.facts.job[protocol.Cleared] {
+		for _, b := range d.basisIn(s.open.Met) {
 			if !seen[b] && len(all) < protocol.MaxBasis {
 				seen[b] = true
 				all = append(all, b)

@@ -118,7 +118,7 @@ func (p *Plan) FinalFact(copies int) protocol.Fact {
 		f.Verdict = p.verdict()
 	}
 	if !f.Voidable() && !p.traits.Standing {
-		f.Output = p.output()
+		f.Output = p.Successes().output()
 	}
 	return f
 }

@@ -23,8 +23,15 @@ type proposal struct {
 	epoch int
 }
 
+// Proposer is the part of a coordinator that agrees on the job's end with the others.
+type Proposer struct{ steward *Steward }
+
+// Proposer returns that part of the coordinator.
+func (s *Steward) Proposer() Proposer { return Proposer{s} }
+
 // Propose returns the request for the job's other coordinators. The job must be complete.
-func (s *Steward) Propose() *protocol.Proposal {
+func (pr Proposer) Propose() *protocol.Proposal {
+	s := pr.steward
 	p := s.plan
 	s.proposal = proposal{root: p.Root(), epoch: p.Ledger.Epoch()}
 
@@ -40,7 +47,8 @@ func (s *Steward) Propose() *protocol.Proposal {
 }
 
 // Opposes answers another coordinator's proposal. If the job has ended here, the caller must send its Final facts too.
-func (s *Steward) Opposes(root protocol.CID) bool {
+func (pr Proposer) Opposes(root protocol.CID) bool {
+	s := pr.steward
 	if final := s.plan.Ledger.Fact(protocol.Final); final != nil && !final.Voidable() {
 		return !slices.ContainsFunc(s.plan.Ledger.facts.job[protocol.Final], func(f statement) bool { return f.open.Root == root })
 	}
@@ -50,9 +58,10 @@ func (s *Steward) Opposes(root protocol.CID) bool {
 	return s.proposal.root.Defined() && s.proposal.root != root
 }
 
-// EndProposal reports whether this node may state that the job is final, provided that its Settlement has succeeded
+// End reports whether this node may state that the job is final, provided that its Settlement has succeeded
 // and no coordinator has opposed. If not, a later Tick starts again.
-func (s *Steward) EndProposal(now time.Time) bool {
+func (pr Proposer) End(now time.Time) bool {
+	s := pr.steward
 	proposed := s.proposal
 	s.proposal = proposal{}
 	isCurrent := proposed == proposal{root: s.plan.Root(), epoch: s.plan.Ledger.Epoch()}

@@ -30,15 +30,15 @@ func TestOneOfSeveralProposalsEndsTheJob(t *testing.T) {
 		for i, s := range all {
 			var root protocol.CID
 			isOpposed := false
-			ask := func(other *Steward) func() { return func() { isOpposed = other.Opposes(root) || isOpposed } }
+			ask := func(other *Steward) func() { return func() { isOpposed = other.Proposer().Opposes(root) || isOpposed } }
 			end := func() {
-				if s.EndProposal(noon) && !isOpposed {
+				if s.Proposer().End(noon) && !isOpposed {
 					f := s.plan.FinalFact(1)
 					s.plan.AddFact(protocol.Signed{Body: protocol.Encode(f)}, &f)
 					finals++
 				}
 			}
-			steps = append(steps, []func(){func() { root = s.Propose().Root }, ask(all[(i+1)%3]), ask(all[(i+2)%3]), end})
+			steps = append(steps, []func(){func() { root = s.Proposer().Propose().Root }, ask(all[(i+1)%3]), ask(all[(i+2)%3]), end})
 		}
 
 		for rng, left := rand.New(rand.NewPCG(seed, 0)), 4*len(all); left > 0; {

@@ -70,7 +70,7 @@ func (p *Plan) State() protocol.JobState {
 	if st.Root.Defined() {
 		st.State = protocol.StateProvisional
 	}
-	st.Basis = p.basis()
+	st.Basis = p.After.basis(p.Ledger)
 	p.describeMerge(&st)
 	p.describePreemption(&st)
 	end := p.Ended()
@@ -86,7 +86,7 @@ func (p *Plan) State() protocol.JobState {
 	case protocol.Final:
 		st.State, st.Root, st.Copies = protocol.StateFinal, end.Root, end.Copies
 		st.Output = end.Output
-		st.SetContest(p.contest())
+		st.SetContest(p.Successes().contest())
 	case protocol.Failed:
 		st.State, st.Freed = protocol.StateFailed, end.Freed
 		st.Cause, st.ExitStatus = end.Cause, end.ExitStatus
@@ -186,7 +186,7 @@ func (s *Steward) describeOpen(now time.Time, st *protocol.JobState) {
 // counts, the first has Counts set.
 func (p *Plan) Runs() []protocol.TaskRun {
 	var out []protocol.TaskRun
-	isUndecided := p.isUndecided()
+	isUndecided := p.Successes().isUndecided()
 	for _, s := range slices.Backward(p.Ledger.facts.job[protocol.Interrupted]) {
 		if f := s.open; f.Cut.Task.Stage < len(p.Manifest.Stages) {
 			out = append(out, p.interruptedRun(f))
@@ -248,7 +248,7 @@ func (p *Plan) NewRuns(stage int, have []byte) []protocol.TaskRun {
 	if stage < 0 || stage >= len(p.Manifest.Stages) {
 		return nil
 	}
-	if p.Manifest.Policy.SpotCheck > 0 && !p.Root().Defined() || p.isUndecided() {
+	if p.Manifest.Policy.SpotCheck > 0 && !p.Root().Defined() || p.Successes().isUndecided() {
 		return nil
 	}
 	name := p.Manifest.Stages[stage].Name

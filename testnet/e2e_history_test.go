@@ -19,7 +19,7 @@ import (
 	"github.com/meshnode/meshnode/internal/base/fanout"
 	"github.com/meshnode/meshnode/internal/base/lifetime"
 	"github.com/meshnode/meshnode/internal/base/tuning"
-	checker "github.com/meshnode/meshnode/internal/testkit/history"
+	checker "github.com/meshnode/meshnode/internal/testkit/drawn/history"
 	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/node/call"
 	"github.com/meshnode/meshnode/protocol"

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/meshnode/meshnode/internal/testkit/history"
+	"github.com/meshnode/meshnode/internal/testkit/drawn/history"
 )
 
 // TestNodesThatTakeTurnsKeepBothResults lets each of two nodes finish a script while the other is dead. The second one

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/meshnode/meshnode/internal/base/tuning"
-	"github.com/meshnode/meshnode/internal/testkit/history"
+	"github.com/meshnode/meshnode/internal/testkit/drawn/history"
 	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/node/call"
 	"github.com/meshnode/meshnode/protocol"

@@ -8,7 +8,6 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/cause"
-	"github.com/meshnode/meshnode/internal/cli/ui/advice"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/internal/core/pool/value"
 	"github.com/meshnode/meshnode/internal/frontend/receive"
@@ -58,7 +57,7 @@ func (o Output) Fetch(ctx context.Context, c *localapi.Client, job protocol.CID,
 	}
 	if st.IsWithheld() {
 		st.Error = render.FetchNames(ctx, c).Replace(st.Error)
-		return advice.JobError(st)
+		return render.WithheldError(st)
 	}
 	if HasValue(st) && o.Path == "" && Available(st) {
 		return o.printValue(ctx, c, job, stdout, stderr)

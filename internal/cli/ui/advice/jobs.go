@@ -9,7 +9,6 @@ import (
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/base/quantity"
-	"github.com/meshnode/meshnode/internal/base/termtext"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/internal/server/localapi"
 	"github.com/meshnode/meshnode/internal/server/localapi/route"
@@ -30,13 +29,10 @@ func Submit(ctx context.Context, err error) error {
 
 // JobError returns the error of a failed or cancelled job, and nil for any other.
 func JobError(st api.JobStatus) error {
-	what := "job " + st.Job.String()
-	if st.Name != "" {
-		what += " (" + termtext.Printable(st.Name) + ")"
-	}
 	if st.IsWithheld() {
-		return cause.WithHint(fmt.Errorf("%s has no result: %s", what, st.Error), render.Withheld(st))
+		return render.WithheldError(st)
 	}
+	what := render.Subject(st)
 	switch st.State {
 	case protocol.StateFailed:
 		err := fmt.Errorf("%s failed\n%s", what, st.Error)

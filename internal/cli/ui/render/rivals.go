@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/base/quantity"
 	"github.com/meshnode/meshnode/internal/base/termtext"
 	"github.com/meshnode/meshnode/protocol"
@@ -32,6 +33,19 @@ func repeatedFacts(st api.JobStatus, names Names) (rows Facts) {
 		rows.Add("changed outcome", ChangedOutcome(st.Job, c))
 	}
 	return rows
+}
+
+// Subject names a job at the start of an error.
+func Subject(st api.JobStatus) string {
+	if st.Name == "" {
+		return "job " + st.Job.String()
+	}
+	return "job " + st.Job.String() + " (" + termtext.Printable(st.Name) + ")"
+}
+
+// WithheldError returns the error of a job whose result is withheld.
+func WithheldError(st api.JobStatus) error {
+	return cause.WithHint(fmt.Errorf("%s has no result: %s", Subject(st), st.Error), Withheld(st))
 }
 
 // Withheld says what to do about a job whose result is withheld; see api.JobStatus.IsWithheld.

@@ -19,7 +19,7 @@ const (
 
 // followChoice makes the results of a job's tasks those of its chosen success, in the background.
 func (l *loop) followChoice(j *job) {
-	if _, isUnreached := j.plan.UnreachedChoice(); !isUnreached || j.isAdopting {
+	if _, isUnreached := j.plan.Successes().UnreachedChoice(); !isUnreached || j.isAdopting {
 		return
 	}
 	j.isAdopting = true
@@ -38,7 +38,7 @@ func (ld *loader) adoptChoice(ctx context.Context, id protocol.CID) error {
 	var root protocol.CID
 	var count int
 	ld.withJob(ctx, id, func(_ time.Time, j *job) {
-		if chosen, isUnreached := j.plan.UnreachedChoice(); isUnreached {
+		if chosen, isUnreached := j.plan.Successes().UnreachedChoice(); isUnreached {
 			root = chosen
 			count = j.plan.Manifest.Stages[scheduler.DataStage(j.plan.Manifest)].Tasks
 		}
@@ -56,7 +56,7 @@ func (ld *loader) adoptChoice(ctx context.Context, id protocol.CID) error {
 		results[i] = part.CID
 	}
 	ld.withJob(ctx, id, func(now time.Time, j *job) {
-		j.plan.Adopt(root, results)
+		j.plan.Successes().Adopt(root, results)
 		ld.loop.uphold(now, j)
 	})
 	return nil

@@ -42,7 +42,7 @@ func (l *loop) settle(e scheduler.Settle) {
 	s.RankLast(l.Cluster.HolderRanking())
 	s.TakeTurns(j.plan.Turns(e.Parts))
 	s.SetPartSize(j.plan.ResultSize() / int64(len(e.Parts)))
-	proposal, others := j.coordinator.Propose(), l.Cluster.Others(j.coordinator.Stewards())
+	proposal, others := j.coordinator.Proposer().Propose(), l.Cluster.Others(j.coordinator.Stewards())
 	l.background(func(ctx context.Context) func(time.Time) {
 		isOpposed := l.propose(ctx, proposal, others)
 		err := l.Cluster.Wire.Drive(ctx, s, l.Replicas.Asker(replica.Placement{Job: e.Job, Receipts: receipts, Class: protocol.SpaceCopy}))
@@ -57,7 +57,7 @@ func (l *loop) settled(now time.Time, j *job, e scheduler.Settle, s *scheduler.S
 		l.refresh(now)
 	}
 	j.settling = false
-	mayEnd := j.coordinator.EndProposal(now)
+	mayEnd := j.coordinator.Proposer().End(now)
 	switch {
 	case !isAgreed || l.open.byID[e.Job] != j:
 	case s.Failed() != "":
@@ -112,7 +112,7 @@ func (e *Engine) answerProposal(ctx context.Context, from peer.ID, q *protocol.P
 
 	a := &protocol.ProposalAnswer{}
 	e.withJob(ctx, q.Job, func(_ time.Time, j *job) {
-		a.Opposes = j.coordinator.Opposes(q.Root)
+		a.Opposes = j.coordinator.Proposer().Opposes(q.Root)
 		if a.Opposes && j.ended {
 			e.loop.send(from, &protocol.Done{Job: q.Job, Facts: j.plan.Ledger.Stated(protocol.Final)})
 		}

@@ -14,9 +14,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/meshnode/meshnode/internal/testkit/drawn/history"
 	"github.com/meshnode/meshnode/internal/testkit/drawn/model"
 	"github.com/meshnode/meshnode/internal/testkit/drawn/story"
-	"github.com/meshnode/meshnode/internal/testkit/history"
 )
 
 // Report is the outcome of a story.
