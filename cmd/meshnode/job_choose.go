@@ -19,7 +19,7 @@ func newJobChoose(a *app) *cobra.Command {
 		short: "Keep one of a job's conflicting results",
 		details: `Nodes that were out of contact can each finish a job. If their results differ, the job has a
 conflict: it keeps all results, and returns none. Choose makes one of them the job's result,
-for good. Jobs that wait for it then start, and those that have used another result fail.`,
+permanently. Jobs that wait for it then start, and those that have used another result fail.`,
 		example: "meshnode job result train --node laptop\nmeshnode job choose train --node laptop",
 		args:    exactly(1, "one job"),
 		json:    true,

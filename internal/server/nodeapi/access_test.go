@@ -140,7 +140,7 @@ func TestEnteringScripts(t *testing.T) {
 	echoServer, echoEnv := shellcmd.Command{Command: `exec "$` + echoVar + `"`}, []string{echoVar + "=" + program}
 
 	t.Run("a port, shared and retried", func(t *testing.T) {
-		spec := api.JobSpec{Name: "web", Env: echoEnv}
+		spec := api.JobSpec{Name: "web", Env: echoEnv, ShareSealedEnv: true}
 		spec.Access = protocol.Access{Port: 18765, SharePort: []string{worker.ID().String()}}
 		job := laptop.submit(t, spec, echoServer)
 		ok(t, laptop.echo(ctx, "web"))

@@ -95,7 +95,7 @@ func (c *Client) Choose(ctx context.Context, job, root protocol.CID) error {
 	case s.Cause != protocol.CauseConflict:
 		return fmt.Errorf("%w: job %s has no conflict to settle", api.ErrInput, job)
 	case at < 0:
-		return fmt.Errorf("%w: %s is none of the results of job %s", api.ErrInput, root, job)
+		return fmt.Errorf("%w: %s is not a result of job %s", api.ErrInput, root, job)
 	case !c.cluster.ActsFor(c.cluster.ID(), s.Submitter) && !c.isAdmin():
 		return fmt.Errorf("%w: job %s belongs to node %s", api.ErrNotSubmitter, job, s.Submitter)
 	case !c.cluster.AllHave(protocol.LevelChoices):

@@ -108,7 +108,8 @@ func (c *Client) describeWhole(ctx context.Context, s protocol.JobState) api.Job
 // wait long for a manifest that is out of reach.
 func (c *Client) addFromManifest(ctx context.Context, s protocol.JobState, st *api.JobStatus) {
 	hasImage := slices.Contains(s.Require.Labels, protocol.LabelImages)
-	mayBeRetried := st.Commands && !st.IsWithheld() && (hasFailures(st) || st.State == protocol.StateCancelled)
+	isUnfinished := hasFailures(st) || st.State == protocol.StateCancelled
+	mayBeRetried := st.Commands && !st.IsWithheld() && isUnfinished
 	if !hasImage && !mayBeRetried {
 		return
 	}

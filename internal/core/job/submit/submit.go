@@ -241,8 +241,8 @@ func commit(ctx context.Context, c *cluster.Cluster, replicas *replica.Service, 
 		if least := c.MinCopies(m.Copies); err == nil && answer.Copies < least {
 			return scheduler.Reply{}, rpc.RemoteError(fmt.Sprintf("it reached only %d of the %d nodes that are a majority", answer.Copies, least))
 		}
-		needsTwo := m.Copies > 1 && len(c.Storing()) > 1
-		if err == nil && answer.Copies == 1 && needsTwo && !m.Early { // the user of an early job waits for it
+		needsTwo := m.Copies > 1 && len(c.Storing()) > 1 && !m.Early // the user of an early job waits for it
+		if err == nil && answer.Copies == 1 && needsTwo {
 			return scheduler.Reply{}, rpc.RemoteError("only one node has room for the job, and its loss would lose the job; free some space")
 		}
 		if err == nil {

@@ -1,6 +1,6 @@
 // Package history checks that nothing contradicts what a client was told, except an explicit conflict.
 //
-// A test records each answer about a subject that has one value for good, such as a job's result or a file that is written
+// A test records each answer about a subject whose value never changes, such as a job's result or a file that is written
 // once. It reads every subject again after all nodes have met, and then calls Check.
 package history
 
