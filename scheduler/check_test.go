@@ -329,7 +329,9 @@ func (s *sim) checkEnd() error {
 		return s.defects.checkEnd(s, all)
 	}
 	expect, end := protocol.Final, all.Ended()
+	hasSucceeded := slices.ContainsFunc(all.Ledger.facts.job[protocol.Final], func(f statement) bool { return !f.open.Voidable() })
 	switch {
+	case s.seen.cancelled && hasSucceeded: // no cancellation overrides a success
 	case s.seen.cancelled:
 		expect = protocol.Cancelled
 	case all.Ledger.Fact(protocol.Stopped) != nil && end.Kind == protocol.Failed:
