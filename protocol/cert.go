@@ -118,8 +118,9 @@ func (c *Cert) UnmarshalCBOR(b []byte) error {
 // later one by the subject of the one before it. The beginning of a long chain is replaced by an
 // [Anchor], and the methods then describe only the rest.
 //
-// The holder of an unused one-time key chooses the date of the certificate that it signs, so an
-// invitation's expiry binds only honest nodes. A token must be kept secret even after it expires.
+// The holder of an unused one-time key chooses the date of the certificate that it signs, so a chain
+// alone does not prove that it was made before its invitation expired. A node therefore admits a stranger with
+// an expired invitation only on the word of a member.
 type Chain struct {
 	_     struct{} `cbor:",toarray"`
 	Links []Signed

@@ -142,7 +142,8 @@ type Grant struct {
 	// By is the inviting member and Key is the invitation's key. For the founder, By is the mesh's
 	// key and Key is "".
 	By, Key peer.ID
-	Nodes   int // the number of members that the invitation admits
+	Nodes   int   // the number of members that the invitation admits
+	Until   int64 // the invitation's expiry, in seconds since 1970
 }
 
 // Grants returns the steps of a chain, starting with the founder or after the anchor.
@@ -153,7 +154,8 @@ func (c *Chain) Grants() []Grant {
 		switch {
 		case cert.Invite:
 		case i > 0 && certs[i-1].Invite:
-			out = append(out, Grant{To: cert.Subject, By: certs[i-1].Issuer, Key: cert.Issuer, Nodes: max(1, certs[i-1].Nodes)})
+			invite := certs[i-1]
+			out = append(out, Grant{To: cert.Subject, By: invite.Issuer, Key: cert.Issuer, Nodes: max(1, invite.Nodes), Until: invite.NotAfter})
 		default:
 			out = append(out, Grant{To: cert.Subject, By: cert.Issuer, Nodes: 1})
 		}

@@ -158,8 +158,11 @@ func (s *JobState) SetContest(c Contest) {
 
 // Withhold makes the state of a job that has succeeded show a failure.
 func (s *JobState) Withhold(cause Cause, why string) {
-	s.State, s.Root, s.Output = StateFailed, "", 0
-	s.Cause, s.Error = cause, Cut(why, MaxText)
+	s.State = StateFailed
+	s.Root = ""
+	s.Output = 0
+	s.Cause = cause
+	s.Error = Cut(why, MaxText)
 }
 
 // Outcome returns what a dependent records of a job that has ended; see Basis.

@@ -247,7 +247,7 @@ func (a *absence) isOutnumbered(now time.Time) bool {
 	return !hasOneResult && !a.runsOnlyHere() && a.mayRunElsewhere(nil)
 }
 
-// runsOnlyHere reports whether this side goes on with the job, whoever is absent.
+// runsOnlyHere reports whether this side goes on with the job, even if all other nodes are absent.
 func (a *absence) runsOnlyHere() bool {
 	return a.needsOnlySubmitter() || a.plan.takenOver() && a.cluster.portables[a.role.node]
 }

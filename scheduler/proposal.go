@@ -17,7 +17,7 @@ import (
 // one task, so another coordinator would not run it again if this one failed right after its end.
 const proposedReceipts = 2
 
-// proposal is the end that this node is about to state. It is zero if there is none, or it has lost against another.
+// proposal is the end that this node is about to state. It is zero before Propose, and after a better one has won.
 type proposal struct {
 	root  protocol.CID
 	epoch int
@@ -65,5 +65,6 @@ func (pr Proposer) End(now time.Time) bool {
 	proposed := s.proposal
 	s.proposal = proposal{}
 	isCurrent := proposed == proposal{root: s.plan.Root(), epoch: s.plan.Ledger.Epoch()}
-	return proposed.root.Defined() && isCurrent && !s.role.awaitsHeirs && !s.absence.isOutnumbered(now)
+	isHeld := s.role.awaitsHeirs || s.absence.isOutnumbered(now)
+	return proposed.root.Defined() && isCurrent && !isHeld
 }

@@ -48,7 +48,10 @@ func (r *Reach) Woke(now time.Time) {
 // Update sets the live nodes, and the members that are expected back.
 func (r *Reach) Update(now time.Time, live, missing []Node) {
 	hasStationary := slices.ContainsFunc(live, isStationaryStore) || slices.ContainsFunc(missing, isStationaryStore)
-	isEligible := func(n *Node) bool { return !n.NoStore && !n.Guest && !(n.Portable && hasStationary) }
+	isEligible := func(n *Node) bool {
+		isOutranked := n.Portable && hasStationary
+		return !n.NoStore && !n.Guest && !isOutranked
+	}
 
 	var losses []loss
 	lost := map[peer.ID]time.Time{}
