@@ -77,6 +77,26 @@ func TestCheckersCatchMergeMutationsWithRanks(t *testing.T) {
 	}
 }
 
+// TestCheckersCatchOutcomeMutations breaks each rule that protects a success in turn.
+func TestCheckersCatchOutcomeMutations(t *testing.T) {
+	t.Parallel()
+	for m, invariant := range map[mutation]string{
+		acknowledgesUnflushed: "I24", noFingerprints: "I24", forgetHeirs: "I25", neverPropose: "I25", minorityGoesOn: "I25",
+	} {
+		t.Run(string(m), func(t *testing.T) {
+			for seed := range seedsFor(m, 400) {
+				c := outcomeScenario(seed)
+				c.mutation = m
+				if err := newSim(c).runOutcomes(); err != nil && strings.HasPrefix(err.Error(), invariant) {
+					t.Logf("seed %d (%s): %.200s", seed, c.class, err)
+					return
+				}
+			}
+			t.Fatal(invariant, "was not violated")
+		})
+	}
+}
+
 // violates reports whether a mutation breaks an invariant in a lab's scenario.
 func violates(t *testing.T, c scenario, m mutation, invariant string) bool {
 	c.mutation = m

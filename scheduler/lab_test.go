@@ -41,6 +41,8 @@ func (n *simNode) mutateFact(f *protocol.Fact) {
 		f.Voids = nil
 	case copiesRankAlike:
 		f.Copies = min(f.Copies, 1)
+	case noFingerprints:
+		f.Output = 0
 	}
 }
 

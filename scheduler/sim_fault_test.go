@@ -51,6 +51,7 @@ type scenario struct {
 	random                   bool          // each run of a task has a new result; see lineage
 	service                  *simService   // nil unless the job is a service
 	lab                      *simLab       // nil unless nodes sleep and travel
+	outcomes                 *simOutcomes  // nil unless a lab's nodes flush, hold and propose
 	defects                  *defects      // nil unless programs fail or crash their nodes
 
 	faults   []func(*sim)

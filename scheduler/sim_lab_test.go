@@ -220,9 +220,10 @@ func (n *simNode) withMissing() []Node {
 	for _, id := range n.s.ids {
 		if x := n.s.nodes[id]; !within(n.view, id) {
 			portable := x.portable && n.s.mutation != allStationary
-			missing = append(missing, Node{ID: id, Slots: 2, Has: x.has(), Offline: true, Silent: x.up, Portable: portable})
+			missing = append(missing, Node{ID: id, Slots: 2, Has: x.has(), Offline: true, Silent: n.s.outcomes.isSilent(x), Portable: portable})
 		}
 	}
+	n.s.outcomes.looked(n, missing)
 	n.coordinator.SetMissing(missing)
 	if n.s.m.Policy.WaitForNode {
 		return slices.Concat(n.nodes, missing)

@@ -133,12 +133,15 @@ func (n *simNode) deliver(from peer.ID, m protocol.Message) {
 	case *protocol.Done:
 		s.step()
 		n.add(m.Receipts, m.Facts)
+		s.outcomes.heard(n, from)
 		n.correct(from, m)
 		s.seen.arrived(s, n, from, m)
 		if m.Number > 0 && len(n.disk.late) == 0 {
+			s.outcomes.acknowledges(n)
 			s.send(n, from, &protocol.Ack{Job: m.Job, Numbers: []uint64{m.Number}, Root: n.confirm()})
 		}
 	case *protocol.Announce:
+		s.outcomes.heard(n, from)
 		for _, d := range n.plan.Ledger.LackedBy(m) {
 			s.send(n, from, d)
 		}

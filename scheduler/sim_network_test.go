@@ -28,7 +28,7 @@ func (s *sim) talks(from, to peer.ID) bool {
 
 // send may lose, duplicate, delay and reorder a message.
 func (s *sim) send(n *simNode, to peer.ID, m protocol.Message) {
-	if n.mutateSend(m) {
+	if n.mutateSend(m) || s.outcomes.withholds(n, m) {
 		return
 	}
 	if to == n.id && !s.seen.echoed(n, m) {

@@ -123,6 +123,7 @@ func (n *simNode) boot() {
 	n.clock, n.spans = NewClock(), map[protocol.Key]*simSpan{}
 	n.awake, n.sighted = n.now(), map[peer.ID]time.Time{}
 	n.catalog = simCatalog{}
+	n.s.outcomes.started(n)
 	n.look()
 	if len(n.disk.receipts)+len(n.disk.facts) > 0 {
 		n.know()
@@ -171,6 +172,7 @@ func (n *simNode) know() {
 	if n.s.lab != nil && n.s.mutation != noGraceAtStart {
 		n.coordinator.SetAwake(n.awake)
 	}
+	n.s.outcomes.loaded(n)
 	n.look()
 	n.add(n.s.byStage(n.disk.receipts), n.disk.facts)
 	n.announce()
@@ -295,6 +297,7 @@ func (n *simNode) add(receipts []protocol.SignedReceipt, facts []protocol.Signed
 	default:
 		n.amend(was)
 	}
+	n.s.outcomes.observe(n)
 }
 
 // end handles the job's end, and tells the nodes that work on it.

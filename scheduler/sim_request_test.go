@@ -97,6 +97,7 @@ func (n *simNode) carryBlocks(vouchers map[protocol.CID]protocol.SignedReceipt) 
 			for _, c := range a.Blocks {
 				held = append(held, x.holds(c, vouchers != nil))
 			}
+			n.s.outcomes.acknowledges(x)
 			answer(Reply{Held: held})
 			return
 		}
@@ -125,6 +126,7 @@ func (n *simNode) carryBlocks(vouchers map[protocol.CID]protocol.SignedReceipt) 
 					return
 				}
 			}
+			n.s.outcomes.acknowledges(x)
 			answer(Reply{})
 		})
 	}

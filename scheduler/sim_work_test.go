@@ -374,16 +374,18 @@ func (n *simNode) settle(e Settle) {
 	m.TakeTurns(plan.Turns(e.Parts))
 	m.SetPartSize(plan.ResultSize() / int64(len(e.Parts)))
 	epoch := plan.Ledger.Epoch()
-	n.pursue(m, n.carryBlocks(vouchers), func() {
+	settled := func(mayEnd bool) {
 		n.settling = false
 		switch {
 		case n.ended || n.plan != plan:
 		case m.Failed() != "":
 			n.check(Check{Task: protocol.Key{Stage: DataStage(n.s.m)}, Deps: deps})
-		case n.plan.Root() == e.Root && plan.Ledger.Epoch() == epoch: // the root has not changed in the meantime
+		case mayEnd && n.plan.Root() == e.Root && plan.Ledger.Epoch() == epoch: // the root has not changed in the meantime
 			n.s.seen.finals(n, joined, m.Copies())
 			n.s.seen.spotChecked(n, e.Root)
 			n.state(n.plan.FinalFact(m.Copies()))
 		}
-	})
+	}
+	awaitAnswers := n.s.outcomes.propose(n)
+	n.pursue(m, n.carryBlocks(vouchers), func() { awaitAnswers(settled) })
 }
