@@ -195,7 +195,8 @@ func (ae *antiEntropy) round(ctx context.Context) time.Duration {
 
 // mayDiffer reports whether the round failed to show that all copies of the namespace were complete and identical.
 func (o *outcome) mayDiffer() bool {
-	return o.failed || o.namespace && (o.differed || len(o.sources) < len(o.peers))
+	lacksSource := len(o.sources) < len(o.peers)
+	return o.failed || o.namespace && (o.differed || lacksSource)
 }
 
 // planRound returns the work of a round. With everything, it also compares empty namespace shards.
@@ -286,7 +287,8 @@ func (ae *antiEntropy) conclude(m membership, shards []*outcome, stable bool) ti
 			ae.confirmed[o.bucket] = append(confirmed, o.sources...)
 		}
 		awaitsHorizon := len(o.sources) > 0 && slices.Contains(withheld, o.bucket) // only a source's own round brings that
-		if o.namespace && o.holder && o.receivedEverything(m) && !awaitsHorizon {
+		holdsNames := o.namespace && o.holder
+		if holdsNames && o.receivedEverything(m) && !awaitsHorizon {
 			completed = append(completed, o.bucket)
 		}
 		holdersInDoubt := !stable || o.namespace && !m.known

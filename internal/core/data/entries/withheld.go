@@ -33,7 +33,7 @@ type withheld struct {
 	byBucket map[int][]storage.Merging
 }
 
-// withholdOldNames moves the old names of a restored store to the file, if the backup may lack tombstones for good.
+// withholdOldNames moves the old names of a restored store to the file, if the backup may lack tombstones that have expired.
 func (r *localReplica) withholdOldNames() error {
 	limit := r.latestHorizon()
 	content := &bytes.Buffer{}
@@ -121,7 +121,7 @@ func (w *withheld) buckets() []int {
 }
 
 // complete marks buckets as complete, after it has returned their withheld names. The horizon is that of the node which
-// has sent its whole copy, or zero if there is none. That node has every older name that still exists.
+// has sent its whole copy, or zero if no node has. That node has every older name that still exists.
 func (r *localReplica) complete(buckets []int, horizon int64) error {
 	w := r.withheld
 	w.mu.Lock()
