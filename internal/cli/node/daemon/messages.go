@@ -159,7 +159,7 @@ func startHint(home config.Home, o *Options, err error) error {
 		return cause.WithHint(err, "choose another region, such as --region "+shellword.Quote(o.Config.Region+"2"))
 	case errors.Is(err, auth.ErrOlder):
 		return cause.WithHint(err, "update the node that created the token, and repeat this command")
-	case o.Config.Join != "" && errors.Is(err, protocol.ErrExpired):
+	case o.Config.Join != "" && (errors.Is(err, protocol.ErrExpired) || errors.Is(err, auth.ErrUnvouched)):
 		return cause.WithHint(err, "compare the clocks of this machine and the one that created the token; "+
 			"if both are right, create a new token there (meshnode invite)")
 	case errors.Is(err, protocol.ErrToken):

@@ -25,7 +25,7 @@ func (m *Mesh) admit(p peer.ID, h *auth.Hello) error {
 		}
 	}
 	ancestors := m.roster.NumAncestors()
-	added, err := m.roster.AdmitHello(p, h, m.cfg.Clock())
+	added, err := m.admitChain(p, h)
 	if err != nil {
 		m.log.Info("peer refused", "peer", p, "err", err)
 		return err
@@ -125,14 +125,15 @@ func (m *Mesh) disconnected(n network.Network, c network.Conn) {
 
 // refused handles a member's refusal of this node. A joining node gives up, and an established one
 // continues with the other members. A member of an earlier release ends a join only if it is the inviter.
+// The same holds for a member that finds a token expired: its clock may be fast, or it may not know the inviter.
 func (m *Mesh) refused(err error) {
-	if older, ok := errors.AsType[*auth.RefusedError](err); ok && errors.Is(err, auth.ErrOlder) {
-		endsJoin := m.isJoining() && older.By == m.id.Chain.Inviter()
-		if !endsJoin {
-			return // noteOlder has logged it
-		}
+	refusal, isRefusal := errors.AsType[*auth.RefusedError](err)
+	inviterEndsJoin := isRefusal && m.isJoining() && refusal.By == m.id.Chain.Inviter()
+	if errors.Is(err, auth.ErrOlder) && !inviterEndsJoin {
+		return // noteOlder has logged it
 	}
-	if m.isJoining() && !m.isWrongBootstrap(err) {
+	othersMayAdmit := m.isWrongBootstrap(err) || errors.Is(err, auth.ErrUnvouched) && !inviterEndsJoin
+	if m.isJoining() && !othersMayAdmit {
 		m.fail(fmt.Errorf("joining the mesh %s: %w", m.id.Mesh, err))
 		return
 	}

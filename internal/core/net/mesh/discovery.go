@@ -14,6 +14,7 @@ import (
 	manet "github.com/multiformats/go-multiaddr/net"
 
 	"github.com/meshnode/meshnode/internal/core/net/mesh/dial"
+	"github.com/meshnode/meshnode/internal/core/net/mesh/link"
 )
 
 // lookup asks the DHT for the addresses of p. It must be called only while Run is active.
@@ -62,14 +63,23 @@ func mdnsName(mesh peer.ID) string {
 
 type mdnsNotifee struct{ m *Mesh }
 
-// HandlePeerFound adds a discovered address as a hint. The peer there must still pass admission.
-// Strangers must not push members out of the address book.
+// HandlePeerFound adds a discovered address as a hint. Anyone can advertise, so a stranger must pass admission
+// before it enters the address book.
 func (f mdnsNotifee) HandlePeerFound(info peer.AddrInfo) {
-	if info.ID == f.m.id.ID || (!f.m.roster.IsMember(info.ID) && len(f.m.book.Peers()) > dial.MaxBook/2) {
+	m := f.m
+	if info.ID == m.id.ID {
 		return
 	}
-	f.m.book.AddHint(info.ID, info.Addrs, time.Now())
-	f.m.dialer.Check(info.ID)
+	if !m.roster.IsMember(info.ID) && !m.book.Has(info.ID) {
+		ctx, cancel := context.WithTimeout(context.Background(), link.DialTimeout)
+		defer cancel()
+		if err := m.host.Connect(ctx, info); err != nil {
+			m.log.Debug("failed to connect to a peer on the local network", "peer", info.ID, "err", err)
+			return
+		}
+	}
+	m.book.AddHint(info.ID, info.Addrs, time.Now())
+	m.dialer.Check(info.ID)
 }
 
 // ErrSelf is returned by Connect for this node's own address.
@@ -87,6 +97,7 @@ func (m *Mesh) Connect(ctx context.Context, addr string) error {
 	if info.ID == m.id.ID {
 		return ErrSelf
 	}
+	m.named.Store(info.ID, nil)
 	if err := m.dialer.Connect(ctx, info); err != nil {
 		return err
 	}

@@ -63,7 +63,7 @@ type Contact struct {
 type RejectedPeer struct {
 	ID  peer.ID
 	At  time.Time
-	Err error // wraps ErrSpent, ErrFull, ErrOlder, protocol.ErrExpired, protocol.ErrWrongMesh or protocol.ErrNotMember
+	Err error // wraps ErrSpent, ErrFull, ErrOlder, ErrUnvouched, protocol.ErrExpired, protocol.ErrWrongMesh or protocol.ErrNotMember
 }
 
 // maxRejected bounds the refused peers that are remembered.

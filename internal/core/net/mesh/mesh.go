@@ -42,6 +42,7 @@ type Mesh struct {
 	roster  *auth.Roster
 	tokens  *auth.TokenLog
 	gate    *auth.Gate
+	named   sync.Map // the set of peers that the user has passed to Connect
 	revoker *setsync.Syncer
 
 	marks    *mark.Set

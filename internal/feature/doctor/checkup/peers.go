@@ -192,11 +192,18 @@ func admission(h mesh.Health, now time.Time) (out []Finding) {
 		if errors.Is(s.Err, protocol.ErrExpired) {
 			hint = compareClocksHint + "; if both are right, create a new token with: meshnode invite"
 		}
+		if errors.Is(s.Err, auth.ErrUnvouched) {
+			hint = unvouchedHint
+		}
 		out = append(out, problem("admission", Warn, fmt.Sprintf("a node was denied admission %s ago: %s: %v",
 			formatDuration(now.Sub(s.At)), memberLabel("", s.ID), s.Err), hint))
 	}
 	return out
 }
+
+// unvouchedHint is for a peer that this node refuses with auth.ErrUnvouched.
+const unvouchedHint = "if it has joined while this node was away, start a member that knows it, " +
+	"or run meshnode peer add here with the address that meshnode status prints there"
 
 // slowScore is the health score at which a node counts as slow. Lower scores are normal: a probe
 // that fails because its target died adds a point, and the next successful probe removes it.

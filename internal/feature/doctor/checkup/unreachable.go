@@ -46,6 +46,9 @@ func Why(f *dial.Failure) (text, hint string) {
 	case dial.CauseTurnedAway:
 		return explainRejection(f.Err)
 	case dial.CauseRejected:
+		if unknown, ok := errors.AsType[*auth.UnvouchedError](f.Err); ok {
+			return unknown.Error(), unvouchedHint
+		}
 		if rejected, ok := errors.AsType[*auth.RejectedError](f.Err); ok {
 			return rejected.Error(), "create a new token (meshnode invite) and start that node with it"
 		}
@@ -108,6 +111,8 @@ func explainRejection(err error) (text, hint string) {
 		return text, "a token admits one node: " + again
 	case errors.Is(err, auth.ErrOlder):
 		return "it runs an earlier release of meshnode, which is incompatible with this one", updateHint
+	case errors.Is(err, auth.ErrUnvouched):
+		return text, "start a member that knows both nodes; or, on that node, run meshnode peer add with this node's address"
 	case errors.Is(err, auth.ErrFull):
 		return text, "remove some members, or create a second mesh"
 	case errors.Is(err, protocol.ErrExpired):

@@ -21,7 +21,7 @@ import (
 )
 
 // RefusedError reports that a member refused to admit this node. It wraps ErrSpent, ErrFull,
-// ErrOlder, protocol.ErrRemoved, protocol.ErrExpired, protocol.ErrWrongMesh or
+// ErrOlder, ErrUnvouched, protocol.ErrRemoved, protocol.ErrExpired, protocol.ErrWrongMesh or
 // protocol.ErrNotMember.
 type RefusedError struct {
 	By     peer.ID
@@ -341,13 +341,14 @@ const codeOlder = "older"
 // reasons maps the refusal codes on the wire to errors.
 func reasons() map[string]error {
 	return map[string]error{
-		"spent":    ErrSpent,
-		"full":     ErrFull,
-		"removed":  protocol.ErrRemoved,
-		codeOlder:  errNoVersion,
-		"expired":  protocol.ErrExpired,
-		"mesh":     protocol.ErrWrongMesh,
-		"stranger": protocol.ErrNotMember,
+		"spent":     ErrSpent,
+		"full":      ErrFull,
+		"unvouched": ErrUnvouched,
+		"removed":   protocol.ErrRemoved,
+		codeOlder:   errNoVersion,
+		"expired":   protocol.ErrExpired,
+		"mesh":      protocol.ErrWrongMesh,
+		"stranger":  protocol.ErrNotMember,
 	}
 }
 

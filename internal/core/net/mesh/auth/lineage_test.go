@@ -123,7 +123,7 @@ func gateOf(t *testing.T, m member, knows *Roster) *Gate {
 		ID: m.id, Roster: r, Self: Hello{Mesh: m.mesh, Chain: m.chain.Encode(), Region: protocol.DefaultRegion, Version: ProtocolVersion},
 		Refused: func(peer.ID, error) {}, Connected: func(peer.ID, bool) bool { return false },
 		Admit: func(p peer.ID, h *Hello) error {
-			_, err := r.AdmitHello(p, h, time.Now())
+			_, err := r.AdmitHello(p, h, true, time.Now())
 			return err
 		},
 	}

@@ -86,18 +86,19 @@ func NewRoster(mesh peer.ID, seen *protocol.Seen) *Roster {
 	}
 }
 
-// Admit verifies and stores the chain of p, and reports whether it is new. It returns a
+// Admit verifies and stores a chain of p that a member has passed on, and reports whether it is new. It returns a
 // *RemovedError if p is revoked. A chain whose ancestor is unknown is tried again when ancestors arrive.
 func (r *Roster) Admit(p peer.ID, encoded []byte, now time.Time) (added bool, err error) {
-	added, err = r.AdmitHello(p, &Hello{Chain: encoded}, now)
+	added, err = r.AdmitHello(p, &Hello{Chain: encoded}, true, now)
 	if errors.Is(err, protocol.ErrNoAncestor) {
 		r.postpone(p, encoded)
 	}
 	return added, err
 }
 
-// AdmitHello is like Admit for the chain of a handshake, which may have brought its ancestors.
-func (r *Roster) AdmitHello(p peer.ID, h *Hello, now time.Time) (added bool, err error) {
+// AdmitHello is like Admit for the chain of a handshake, which may have brought its ancestors. Unless someone
+// has vouched for p, it may also fail with an *UnvouchedError.
+func (r *Roster) AdmitHello(p peer.ID, h *Hello, isVouched bool, now time.Time) (added bool, err error) {
 	if known, err := r.knows(p, h.Chain, now); known {
 		return false, err
 	}
@@ -107,6 +108,11 @@ func (r *Roster) AdmitHello(p peer.ID, h *Hello, now time.Time) (added bool, err
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	if !isVouched {
+		if err := r.checkVouched(p, e.lineage, now); err != nil {
+			return false, err
+		}
+	}
 	err = r.add(p, e)
 	return err == nil, err
 }

@@ -169,6 +169,13 @@ func (k *Book) Addrs(p peer.ID) []ma.Multiaddr {
 	return nil
 }
 
+// Has reports whether the book has an entry for p.
+func (k *Book) Has(p peer.ID) bool {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	return k.entries[p] != nil
+}
+
 // Peers returns all peers in the book.
 func (k *Book) Peers() []peer.ID {
 	k.mu.Lock()
