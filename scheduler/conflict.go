@@ -21,7 +21,8 @@ func (p *Plan) Successes() Successes { return Successes{p} }
 // output returns the fingerprint of the results that count in a complete job.
 func (all Successes) output() protocol.Fingerprint {
 	p := all.plan
-	if !p.traits.Commands { // only their reports have timings
+	hasTimes := p.traits.Commands || p.Manifest.Items > 0 // in their reports, or in the records of their files
+	if !hasTimes {
 		return protocol.FingerprintOf(p.Root())
 	}
 	sum, data := xxhash.New(), DataStage(p.Manifest)

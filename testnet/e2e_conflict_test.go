@@ -9,6 +9,7 @@ import (
 	"io"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -242,6 +243,40 @@ func TestSurvivorOfTwoFinishesItsJobs(t *testing.T) {
 				wantSuccess(t, net.Node(survivor), job, shellRun{name: "work", node: survivor})
 				if took := time.Since(began); took > c.limit {
 					t.Errorf("the job took %v, want at most %v", took, c.limit)
+				}
+			})
+		})
+	}
+}
+
+// TestItemsConflictOnlyOverTheContentOfFiles has a function that writes the records of a Python task.
+func TestItemsConflictOnlyOverTheContentOfFiles(t *testing.T) {
+	t.Parallel()
+	for _, contentDiffers := range []bool{false, true} {
+		t.Run(fmt.Sprint("content differs: ", contentDiffers), func(t *testing.T) {
+			var runs atomic.Int64
+			write := func(_ context.Context, _ io.Reader, out, _ io.Writer) error {
+				run, data := runs.Add(1), "YQ=="
+				if contentDiffers {
+					data = fmt.Sprint("YQ", run, "=")
+				}
+				const records = `{"file":"a","offset":0,"data":%q,"modified_ns":%d,"executable":false}` + "\n" + `{"item":0,"value":1}` + "\n"
+				_, err := fmt.Fprintf(out, records, data, run)
+				return err
+			}
+			simulate(t, testnet.Config{Nodes: 2, Funcs: map[string]node.Func{"write": write}}, func(t *testing.T, net *testnet.Net) {
+				path, _, _ := numbers(t, 1)
+				job := submitLater(t, net.Node(0), node.JobSpec{Map: function("write"), Inputs: []string{path}, Items: 1})
+				if roots := finishApart(t, net, job); roots[0] == roots[1] {
+					t.Fatal("the two files have the same time")
+				}
+				meet(t, net)
+				for _, i := range net.Alive() {
+					if contentDiffers {
+						wantWithheld(t, net.Node(i), job, protocol.CauseConflict)
+					} else {
+						finish(t, t.Context(), net.Node(i), job)
+					}
 				}
 			})
 		})

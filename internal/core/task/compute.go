@@ -11,7 +11,6 @@ import (
 	"github.com/meshnode/meshnode/internal/base/stream"
 	"github.com/meshnode/meshnode/internal/core/task/ops"
 	"github.com/meshnode/meshnode/internal/core/task/record"
-	"github.com/meshnode/meshnode/internal/core/task/shellcmd"
 	"github.com/meshnode/meshnode/internal/core/task/shuffle"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage"
@@ -92,10 +91,9 @@ func (t *running) store(ctx context.Context, in *taskInput) (Output, error) {
 	}
 	defer up.close()
 	to := &lastLine{w: up}
-	if t.w.Manifest.Traits().Commands {
-		reports := shellcmd.NewFingerprinter()
-		to.w = io.MultiWriter(up, reports)
-		defer func() { t.output = reports.Sum() }()
+	if f := newFingerprinter(t.w.Manifest); f != nil {
+		to.w = io.MultiWriter(up, f)
+		defer func() { t.output = f.Sum() }()
 	}
 	if err := t.steps(ctx, in, to); err != nil {
 		return t.stoppedReport(ctx, up), err

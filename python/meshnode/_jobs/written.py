@@ -1,7 +1,8 @@
 """Stores the files that a task writes as lines of its result; see docs/reference/python-jobs.md.
 
 A result can be collected any number of times, so it holds whole files, and no appends. The lines of
-links and removals also say "lost", which is what collectors of earlier releases then report.
+links and removals also say "lost", which is what collectors of earlier releases then report. The node
+compares two runs without the times in these lines; see internal/core/task/item_fingerprint.go.
 """
 
 from __future__ import annotations
