@@ -75,6 +75,8 @@ type DrainStatus struct {
 	Stranded int `json:"stranded,omitempty"`
 	// Blocked is set if the drain leaves jobs waiting for this node. That does not make it fail.
 	Blocked *BlockedJobs `json:"blocked,omitempty"`
+	// KeysUnchecked is the reason that the drain may have missed a job whose key it must pass on, or "".
+	KeysUnchecked string `json:"keys_unchecked,omitempty"`
 	// Handover is set if DrainOptions.Last was.
 	Handover *Handover `json:"handover,omitempty"`
 }
@@ -100,6 +102,8 @@ func (s *DrainStatus) Undone() string {
 		return fmt.Sprintf("durable actors that cannot run without this node: %d; their state did not move: %s", s.Stranded, s.Why)
 	case s.Stranded > 0:
 		return fmt.Sprintf("durable actors that cannot run without this node: %d", s.Stranded)
+	case s.KeysUnchecked != "":
+		return "this node may have the only key to the variables of some job: " + s.KeysUnchecked
 	}
 	return ""
 }

@@ -2,6 +2,7 @@ package testnet_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"strings"
@@ -135,6 +136,31 @@ func TestVariablesOutliveEveryServer(t *testing.T) {
 		m.start(3, testnet.KeepDisk)
 		m.wantRate(3, job)
 		m.awaitReason(3, withToken, "not encrypted to it")
+	})
+}
+
+// TestDrainFailsIfItMayMissAKey drains the only worker while the offline nodes may be all coordinators of a job.
+func TestDrainFailsIfItMayMissAKey(t *testing.T) {
+	withVariablesMesh(t, testnet.Config{Nodes: 5}, []int{3}, func(t *testing.T, m *variablesMesh) {
+		job := m.submit("ordinary")
+		m.overlap()
+		for i := range 3 {
+			m.Kill(i)
+		}
+		m.overlap()
+
+		st, err := m.Node(3).Drain(t.Context(), node.DrainOptions{Now: true}, nil)
+		if !errors.Is(err, node.ErrNotDrained) || st.Left || !strings.Contains(err.Error(), "the only key") {
+			t.Fatalf("with three of five nodes offline, the drain has %+v, %v", st, err)
+		}
+
+		for i := range 3 {
+			m.start(i, testnet.KeepDisk)
+		}
+		m.overlap()
+		if blocked := m.drain(3); blocked == nil || blocked.Jobs[0].Job != job {
+			t.Errorf("with all nodes online, the drain blocks %+v", blocked)
+		}
 	})
 }
 

@@ -99,8 +99,8 @@ type DrainConfig struct {
 	Registers   Registers
 	Checkpoints Checkpoints
 	// HandKeys passes the keys of jobs' variables on to other nodes. It returns the jobs that cannot run without this
-	// node nevertheless, or nil.
-	HandKeys func(context.Context) *api.BlockedJobs
+	// node nevertheless, or nil. It also fails if it may have missed a job.
+	HandKeys func(context.Context) (*api.BlockedJobs, error)
 	// HandUsage sends the hours that this node has recorded to other nodes. Without forGood, the node is expected back.
 	HandUsage func(ctx context.Context, forGood bool)
 	// Quiesce waits for incoming copies, and pins legacy content, which other nodes would otherwise

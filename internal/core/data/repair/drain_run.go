@@ -212,22 +212,27 @@ func (d *drain) handCheckpoints(ctx context.Context) {
 
 // handKeys begins to pass on the keys of jobs, so that even a drain that runs out of time names the blocked ones. The
 // function that it returns waits for that, and checks those jobs again, because they may have ended or found a node.
+// It also tries again if jobs may have been missed.
 func (d *drain) handKeys(ctx context.Context) (finish func()) {
 	if d.options.Last { // a stopped node is expected back
 		return func() {}
 	}
 
 	var blocked *api.BlockedJobs
+	var missed error
 	var wg sync.WaitGroup
-	wg.Go(func() { blocked = d.HandKeys(ctx) })
+	wg.Go(func() { blocked, missed = d.HandKeys(ctx) })
 	return func() {
 		wg.Wait()
-		d.status.Blocked = blocked
-		if blocked == nil {
-			return
+		if blocked != nil || missed != nil {
+			if still, err := d.HandKeys(ctx); ctx.Err() == nil {
+				blocked, missed = still, err
+			}
 		}
-		if still := d.HandKeys(ctx); ctx.Err() == nil {
-			d.status.Blocked = still
+
+		d.status.Blocked = blocked
+		if missed != nil {
+			d.status.KeysUnchecked = missed.Error()
 		}
 	}
 }

@@ -103,7 +103,7 @@ func startLab(t *testing.T, servers, laptops int) *region {
 		n.drainer = NewDrainer(DrainConfig{
 			Loop: n.loop, Worker: worker{r}, Submitter: noEarlyJobs{}, Quiesce: server.Quiesce, Leave: func() { r.departed = true },
 			Processes: func() int { return 0 }, Registers: r, Checkpoints: &r.checkpoints,
-			HandKeys: func(context.Context) *api.BlockedJobs { return nil }, HandUsage: func(context.Context, bool) {},
+			HandKeys: func(context.Context) (*api.BlockedJobs, error) { return nil, nil }, HandUsage: func(context.Context, bool) {},
 		})
 		m.Run(n.loop.Run)
 		m.Run(m.Cluster.BeginRanking)

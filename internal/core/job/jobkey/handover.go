@@ -1,8 +1,10 @@
 package jobkey
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"sync"
 
@@ -10,6 +12,7 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/fanout"
+	"github.com/meshnode/meshnode/internal/core/job/jobquery"
 	"github.com/meshnode/meshnode/internal/core/net/rpc"
 	"github.com/meshnode/meshnode/internal/core/task/secret"
 	"github.com/meshnode/meshnode/protocol"
@@ -32,13 +35,12 @@ type handover struct {
 
 // HandOver makes sure that enough other live nodes have the keys of the open jobs that this node could run. It does not
 // rely on the jobs' coordinators, which may be of an earlier release. It returns the jobs for which that is impossible,
-// such as those with secrets that only this node can decrypt, or nil.
-func (s *Service) HandOver(ctx context.Context) *api.BlockedJobs {
+// such as those with secrets that only this node can decrypt, or nil. It also fails if it may have missed a job.
+func (s *Service) HandOver(ctx context.Context) (*api.BlockedJobs, error) {
 	c := s.cfg.Cluster
 	open, err := s.cfg.OpenJobs(ctx)
 	if err != nil {
-		s.cfg.Logger.Warn("failed to list the jobs whose secrets may need this node", "error", err)
-		return nil
+		return nil, fmt.Errorf("listing the open jobs: %w", err)
 	}
 
 	h := &handover{Service: s}
@@ -48,10 +50,11 @@ func (s *Service) HandOver(ctx context.Context) *api.BlockedJobs {
 		return c.Nodes()
 	})
 	isBlocked := make([]bool, len(open.Jobs))
+	unread := make([]error, len(open.Jobs))
 	fanout.Each(parallelJobs, open.Jobs, func(i int, st api.JobStatus) {
 		j, err := h.readJob(ctx, st.Job, st.Region)
 		if err != nil {
-			s.cfg.Logger.Warn("failed to check whether a job's secrets need this node", "job", st.Job, "error", err)
+			unread[i] = fmt.Errorf("reading job %s: %w", st.Job, err)
 			return
 		}
 		isBlocked[i] = h.concerns(j.Manifest) && !h.findSuccessors(ctx, j)
@@ -67,10 +70,11 @@ func (s *Service) HandOver(ctx context.Context) *api.BlockedJobs {
 			blocked.Jobs = append(blocked.Jobs, api.BlockedJob{Job: st.Job, Name: st.Name})
 		}
 	}
+	missed := cmp.Or(jobquery.CheckWhole(open), cmp.Or(unread...))
 	if blocked.Count == 0 {
-		return nil
+		return nil, missed
 	}
-	return blocked
+	return blocked, missed
 }
 
 func (h *handover) readJob(ctx context.Context, id protocol.CID, region string) (Job, error) {
