@@ -443,6 +443,10 @@ f = open("/out/mapped", "w+b"); f.truncate(4); m = mmap.mmap(f.fileno(), 4); f.c
                 keep_open("/out/open", b"open")
                 keep_mapped("/out/mapped", b"mapped")
                 atexit.register(keep_open, "/out/last", b"last")
+                code = "import mmap; f = open('/out/child', 'w+b'); f.truncate(5); m = mmap.mmap(f.fileno(), 5)"
+                command = [sys.executable, "-uc", code + "; m[:] = b'child'; print(); open(0).read()"]
+                sys.child = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE)
+                sys.child.stdout.readline()
 
             def read(*names):
                 for name in names:
@@ -451,10 +455,10 @@ f = open("/out/mapped", "w+b"); f.truncate(4); m = mmap.mmap(f.fileno(), 4); f.c
 
             with meshnode.Executor(1, nodes="boxed", env="node", mounts="mesh:/kept:/out:rw") as executor:
                 executor.submit(write).result()
-                read("open", "mapped")
+                read("open", "mapped", "child")
             read("last")
         """)
-        self.assertEqual((done.stdout, done.stderr, done.returncode), ("open\nmapped\nlast\n", "", 0))
+        self.assertEqual((done.stdout, done.stderr, done.returncode), ("open\nmapped\nchild\nlast\n", "", 0))
 
     @_slow
     def test_failed_save_of_a_file_that_outlasts_a_call(self) -> None:

@@ -18,7 +18,7 @@ type ServeMount func(ctx context.Context, index int, device *os.File, failed fun
 
 // Mount is a file system that the parent serves.
 type Mount interface {
-	// Save saves the files that are open.
+	// Save saves the files that are open or mapped.
 	Save() error
 	// Settle saves all that was written. The processes that used the mount have exited.
 	Settle() error

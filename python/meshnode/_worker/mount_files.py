@@ -1,7 +1,7 @@
 """Saves the files that tasks have left open or mapped in writable mounts, before their results are sent.
 
-The node does not know when a task ends, unless its result is the reply to a call, and it does not see changes to a
-mapped file. If a save fails, the node kills this worker and names the file, so errors are ignored here.
+The node does not know when a task ends, unless its result is the reply to a call. If a save fails, the node kills this
+worker and names the file, so errors are ignored here.
 """
 
 from __future__ import annotations

@@ -48,7 +48,7 @@ func lookUpDuringOutage(t *testing.T, grace time.Duration, failure *atomic.Point
 	}
 	t.Cleanup(func() {
 		device.Close()
-		<-served
+		<-served.Unmounted
 		if err := files.Close(); err != nil {
 			t.Error(err)
 		}

@@ -26,3 +26,11 @@ type Config struct {
 	Ready func() // called once the mount is usable
 	Log   *slog.Logger
 }
+
+// Device is a mount that ServeDevice serves.
+type Device struct {
+	// Unmounted is closed when the file system has been unmounted and all requests have returned.
+	Unmounted <-chan struct{}
+	// WriteBack makes the kernel pass on the changes to mapped files, which it may otherwise keep until they are unmapped.
+	WriteBack func()
+}

@@ -14,6 +14,6 @@ import (
 func Run(context.Context, Config) error { return ErrUnsupported }
 
 // ServeDevice fails with ErrUnsupported.
-func ServeDevice(context.Context, *os.File, *treefs.FS, func(error), *slog.Logger) (<-chan struct{}, error) {
+func ServeDevice(context.Context, *os.File, *treefs.FS, func(error), *slog.Logger) (*Device, error) {
 	return nil, ErrUnsupported
 }

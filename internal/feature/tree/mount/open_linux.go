@@ -81,6 +81,9 @@ func (e *entry) attach(current *treefs.Handle, flags int, retry bool) (h *handle
 	}
 	h = &handle{Handle: current, e: e}
 	e.handles = append(e.handles, h)
+	if h.Writable() {
+		e.m.writers.Store(h, nil)
+	}
 	return h, nil
 }
 
@@ -88,6 +91,7 @@ func (e *entry) attach(current *treefs.Handle, flags int, retry bool) (h *handle
 func (e *entry) detach(h *handle) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
+	e.m.writers.Delete(h)
 	e.size = h.Stat().Size // the kernel has followed the writes
 	e.handles = slices.DeleteFunc(e.handles, func(other *handle) bool { return other == h })
 	if len(e.handles) == 0 && e.forget != nil {
@@ -110,6 +114,7 @@ func (e *entry) Create(kernel context.Context, name string, flags, mode uint32, 
 	h.e = e.newChild(kernel, syscall.S_IFREG, 0)
 	h.createdIn = e
 	h.e.handles = []*handle{h}
+	e.m.writers.Store(h, nil)
 	h.e.fill(&out.Attr, h.Stat())
 	return h.e.EmbeddedInode(), h, 0, fs.OK
 }

@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -99,6 +100,7 @@ type mounted struct {
 
 	generations atomic.Uint64 // tells apart the kernel inodes that share an inode number
 	retries     retries
+	writers     sync.Map // the open, writable handles, as *handle -> nil
 }
 
 func (m *mounted) options(direct bool) *fs.Options {

@@ -72,12 +72,12 @@ func (s *Server) Serve(ctx context.Context, r commands.MountRequest) (subprocess
 	failed := func(err error) {
 		r.Failed(subprocess.Errorf(protocol.FailHost, "the command could not use mesh:%s: %v", r.Path, err))
 	}
-	unmounted, err := mount.ServeDevice(ctx, r.Device, files, failed, log)
+	device, err := mount.ServeDevice(ctx, r.Device, files, failed, log)
 	if err != nil {
 		cancel()
 		return nil, errors.Join(err, files.Close())
 	}
-	return &served{path: r.Path, files: files, log: log, ctx: ctx, cancel: cancel, unmounted: unmounted}, nil
+	return &served{path: r.Path, files: files, log: log, ctx: ctx, cancel: cancel, device: device}, nil
 }
 
 // admit checks that both the owner and this node may use the directory as asked.
@@ -135,15 +135,16 @@ func unsaved(path string, err error) error {
 
 // served implements subprocess.Mount.
 type served struct {
-	path      string
-	files     *treefs.FS
-	log       *slog.Logger
-	ctx       context.Context // of its requests
-	cancel    context.CancelFunc
-	unmounted <-chan struct{}
+	path   string
+	files  *treefs.FS
+	log    *slog.Logger
+	ctx    context.Context // of its requests
+	cancel context.CancelFunc
+	device *mount.Device
 }
 
 func (m *served) Save() error {
+	m.device.WriteBack()
 	if err := m.files.Save(m.ctx); err != nil {
 		return unsaved(m.path, err)
 	}
@@ -159,7 +160,7 @@ func (m *served) Settle() error {
 
 func (m *served) Close() {
 	m.cancel()
-	if !lifetime.Within(unmountWait, m.unmounted) {
+	if !lifetime.Within(unmountWait, m.device.Unmounted) {
 		m.log.Warn("a process outside the task still uses its mount, and gets errors until it lets go")
 	}
 	if err := m.files.Close(); err != nil {
