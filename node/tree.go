@@ -136,20 +136,20 @@ func (t *Tree) WriteHere(ctx context.Context, info FileInfo, r io.Reader) (FileI
 }
 
 // Copied waits until content that WriteHere stored on this node has its copies, as far as other
-// nodes have room. For any other content it returns at once.
+// nodes have room. Like Write, it fails if that leaves a single copy although two nodes store data,
+// but the file stays. For any other content it returns at once.
 func (t *Tree) Copied(ctx context.Context, root protocol.CID) error {
-	done := t.n.core.Pending.Done(root)
-	if done == nil {
-		return nil
+	pending := t.n.core.Pending
+	if done := pending.Done(root); done != nil {
+		select {
+		case <-done:
+		case <-t.n.core.Group.Context().Done():
+			return t.n.core.Group.Err()
+		case <-ctx.Done():
+			return ctx.Err()
+		}
 	}
-	select {
-	case <-done:
-		return nil
-	case <-t.n.core.Group.Context().Done():
-		return t.n.core.Group.Err()
-	case <-ctx.Done():
-		return ctx.Err()
-	}
+	return pending.Confirm(ctx, t.n.core.Replicas, root)
 }
 
 // Link is like Write for content that some live node already has, named by info.CID. It also fails

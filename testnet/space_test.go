@@ -73,25 +73,31 @@ func TestJobOnAFileLargerThanTheStore(t *testing.T) {
 }
 
 // TestJobNearTheSizeOfTheMesh has 3 MiB of input in a mesh of 24 MiB. The first result fits only if the job
-// sheds the copies of both its parts and its input, and the second does not fit at all.
+// sheds the copies of both its parts and its input, so it has no second copy. The second result does not fit at all.
 func TestJobNearTheSizeOfTheMesh(t *testing.T) {
 	t.Parallel()
 	cfg := withQuotas(3, 8*mib)
 	cfg.Slots, cfg.Funcs = 1, map[string]node.Func{"fits": expand(6), "overflows": expand(9)}
 	simulate(t, cfg, func(t *testing.T, net *testnet.Net) {
-		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
+		ctx, cancel := context.WithTimeout(t.Context(), 20*time.Minute)
 		defer cancel()
 		content := uniqueLines(12, 3*mib)
 		spec := node.JobSpec{Map: function("fits"), Inputs: []string{tempFile(t, content)}, Split: mib / 16}
 		job := mustSubmit(t, ctx, net.Node(0), spec)
-		out, st := finish(t, ctx, net.Node(1), job)
-		if len(out) != 6*len(content) || st.Copies != 1 {
-			t.Fatalf("the result has %d bytes and %d copies, want %d and 1", len(out), st.Copies, 6*len(content))
+		st, err := net.Node(1).Wait(ctx, job, nil)
+		if st.State != protocol.StateFailed || !strings.Contains(st.Error, "--partial") {
+			t.Fatalf("with room for one copy of its result, the job has %+v, %v", st, err)
+		}
+		collectAll(t, ctx, net)
+		var out bytes.Buffer
+		_, _ = net.Node(1).Follow(ctx, job, "", func(d node.TaskDone) error { return net.Node(1).Cat(ctx, d.Result, &out) })
+		if out.Len() != 6*len(content) {
+			t.Fatalf("the failed job has kept %d bytes of its result, want %d", out.Len(), 6*len(content))
 		}
 		if u := usageOf(t, net); u.Jobs < int64(7*len(content)) {
 			t.Errorf("the stores hold %+v", u)
 		}
-		_, err := net.Node(0).RemoveJob(ctx, job)
+		_, err = net.Node(0).RemoveJob(ctx, job)
 		noError(t, err)
 
 		spec.Map = function("overflows")

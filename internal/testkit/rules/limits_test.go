@@ -175,6 +175,8 @@ var limitConstants = map[string]string{
 
 	"Wait of a job for space, if a run has failed for lack of it or the job takes an eighth of the stores": "scheduler.ownSpaceWait",
 
+	"Wait of a job for space for the second copy of its result": "engine.minCopyWait",
+
 	"Wait of a smaller job for space": "scheduler.sharedSpaceWait scheduler.negligibleSpace",
 	"Reserve of a store":              "budget.minReserve budget.maxReserve",
 

@@ -171,6 +171,8 @@ func (c *Collector) collect(ctx context.Context, o storage.CollectOptions, job p
 	if err != nil {
 		return storage.Collected{}, err
 	}
+	joins := c.incompleteJoins(ctx, job)
+
 	// Ledgers are read within the collection, because a receipt takes over from a guard at any time.
 	return c.cfg.Store.CollectFunc(ctx, func() (storage.Kept, error) {
 		kept := storage.Kept{Roots: append(files, c.envRoots()...), Now: c.leaseTime()}
@@ -187,7 +189,8 @@ func (c *Collector) collect(ctx context.Context, o storage.CollectOptions, job p
 				return kept, err
 			}
 			if id == job {
-				own.Roots = slices.DeleteFunc(own.Roots, func(root protocol.CID) bool { return shed[root] })
+				own.Roots = slices.DeleteFunc(own.Roots, func(root protocol.CID) bool { return shed[root] || joins[root] })
+				own.Alone = slices.AppendSeq(own.Alone, maps.Keys(joins))
 			}
 			kept.Roots = append(kept.Roots, own.Roots...)
 			kept.Alone = append(kept.Alone, own.Alone...)

@@ -17,6 +17,9 @@ import (
 // retryDelay is the delay after a failure to make copies.
 const retryDelay = 10 * time.Second
 
+// maxSingle bounds the files of which a Pending remembers that they may have a single copy.
+const maxSingle = 1 << 16
+
 // Pending is the queue of files that are in the shared tree and on this node's disk, but have no
 // other copy yet. The Loop copies them in batches. If this node stops first, the coordinators of
 // their pins make the copies when it returns.
@@ -25,6 +28,8 @@ type Pending struct {
 
 	mu    sync.Mutex
 	files map[protocol.CID]*pendingFile
+	// single has the requested copies of the files that may have left the queue with one, for lack of space.
+	single map[protocol.CID]int
 }
 
 type pendingFile struct {
@@ -37,7 +42,7 @@ type pendingFile struct {
 
 // NewPending returns an empty queue.
 func NewPending() *Pending {
-	return &Pending{added: make(chan struct{}, 1), files: map[protocol.CID]*pendingFile{}}
+	return &Pending{added: make(chan struct{}, 1), files: map[protocol.CID]*pendingFile{}, single: map[protocol.CID]int{}}
 }
 
 // Add queues the content of a pin. It calls release when the local copy needs no more protection.
@@ -110,6 +115,36 @@ func (p *Pending) Done(root protocol.CID) <-chan struct{} {
 	return nil
 }
 
+// Confirm fails with storage.ErrFull if a file has left the queue with a single copy, and still gets no second one.
+func (p *Pending) Confirm(ctx context.Context, replicas *replica.Service, root protocol.CID) error {
+	p.mu.Lock()
+	copies, mayBeSingle := p.single[root]
+	p.mu.Unlock()
+	if !mayBeSingle {
+		return nil
+	}
+
+	_, err := replicas.PlaceForPins(ctx, []protocol.CID{root}, replica.Placement{Copies: copies, Upload: true})
+	if err == nil {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		delete(p.single, root)
+	}
+	return err
+}
+
+func (p *Pending) noteSingleLocked(roots []protocol.CID, copies int) {
+	for old := range p.single {
+		if len(p.single)+len(roots) <= maxSingle {
+			break
+		}
+		delete(p.single, old)
+	}
+	for _, root := range roots {
+		p.single[root] = copies
+	}
+}
+
 // run copies the queued files until ctx is canceled.
 func (p *Pending) run(ctx context.Context, cfg Config) {
 	for lifetime.Await(ctx, p.added) {
@@ -122,7 +157,7 @@ func (p *Pending) run(ctx context.Context, cfg Config) {
 		var failed error
 		for copies, roots := range byCopies {
 			for some := range slices.Chunk(roots, replica.MaxRoots) {
-				failed = errors.Join(failed, p.copy(ctx, cfg.Replicas, some, copies))
+				failed = errors.Join(failed, p.copy(ctx, cfg, some, copies))
 			}
 		}
 		if failed != nil && ctx.Err() == nil {
@@ -134,21 +169,26 @@ func (p *Pending) run(ctx context.Context, cfg Config) {
 }
 
 // copy places roots and removes them from the queue, as it does those that no longer exist.
-func (p *Pending) copy(ctx context.Context, replicas *replica.Service, roots []protocol.CID, copies int) error {
-	_, err := replicas.PlacePinned(ctx, roots, copies)
+func (p *Pending) copy(ctx context.Context, cfg Config, roots []protocol.CID, copies int) error {
+	made, err := cfg.Replicas.PlacePinned(ctx, roots, copies)
 	missing := errors.Is(err, api.ErrNotFound)
 	if missing && len(roots) > 1 {
 		err = nil
 		for one := range slices.Chunk(roots, 1) {
-			err = errors.Join(err, p.copy(ctx, replicas, one, copies))
+			err = errors.Join(err, p.copy(ctx, cfg, one, copies))
 		}
 		return err
 	}
 	if err != nil && !missing {
 		return err
 	}
+	lacksSecond := made == 1 && min(copies, len(cfg.Cluster.Storing())) > 1
+
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	if lacksSecond {
+		p.noteSingleLocked(roots, copies)
+	}
 	p.removeLocked(roots...)
 	return nil
 }

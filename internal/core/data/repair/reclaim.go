@@ -104,3 +104,22 @@ func (c *Collector) sheddable(ctx context.Context, q *replica.Reclaim) ([]schedu
 		return absent != nil || !wanted || item.Kind != scheduler.ItemDAG
 	}), nil
 }
+
+// incompleteJoins returns the blocks that link the parts of a shedding job's result, and would otherwise keep those
+// parts here. A join of which this node has every block is left out, because it may be a part itself.
+func (c *Collector) incompleteJoins(ctx context.Context, job protocol.CID) map[protocol.CID]bool {
+	if !job.Defined() {
+		return nil
+	}
+	items, _, _ := c.cfg.Jobs.Items(ctx, job) // without them, the job only keeps more
+	joins := map[protocol.CID]bool{}
+	for _, item := range items {
+		if item.Job == "" || item.Kind != scheduler.ItemBlock {
+			continue
+		}
+		if isComplete, err := c.cfg.Store.Complete(ctx, item.Root); err == nil && !isComplete {
+			joins[item.Root] = true
+		}
+	}
+	return joins
+}

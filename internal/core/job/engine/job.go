@@ -49,6 +49,7 @@ type job struct {
 	scratch   *storage.Scratch // see scratchOf
 	exitLogs  []func()         // see keepLog
 	preparing preparing.Reports
+	shortage  shortage
 
 	unflushedFinals int  // see flushFinal
 	isAdopting      bool // see followChoice
@@ -101,6 +102,10 @@ func (j *job) state(now time.Time) protocol.JobState {
 	if !j.ended {
 		st.Preparing = j.preparing.List(now)
 		st.Progress = j.preparing.Progress(now)
+	}
+	if !st.State.Ended() && st.Waiting == "" && j.lacksSecondCopy() {
+		st.Waiting = awaitingSecondCopy
+		st.Cause = protocol.CauseOther
 	}
 	return st
 }

@@ -28,22 +28,36 @@ func (l *loop) settle(e scheduler.Settle) {
 	if j == nil || j.settling || j.plan.Root() != e.Root {
 		return
 	}
+	storing := l.Cluster.Storing()
+	if j.lacksSecondCopy() && len(storing) > 1 && time.Now().Before(j.shortage.retryAt) {
+		return
+	}
+
 	j.settling = true
 	parts, receipts := j.plan.Results(e.Parts)
 	last, more := j.plan.Results(e.Last)
 	maps.Copy(receipts, more)
-	storing := l.Cluster.Storing()
 	if !j.yielded && len(storing) > 1 && j.plan.IsReadFirst(l.id) {
 		l.settleAfterReader(j, e, slices.Concat(parts, last))
 		return
 	}
 
-	s := scheduler.NewSettlement(e.Job, parts, last, j.plan.Manifest.Copies, l.Cluster.Alive(), storing)
+	copies, turns, sheds := j.plan.Manifest.Copies, j.plan.Turns(e.Parts), false
+	if j.lacksSecondCopy() && len(parts) > 1 { // third copies of some parts may take the space of the others' second
+		copies = 2
+		turns = evenTurns(parts)
+		sheds = !j.shortage.hasShed
+		j.shortage.hasShed = true
+	}
+	s := scheduler.NewSettlement(e.Job, parts, last, copies, l.Cluster.Alive(), storing)
 	s.RankLast(l.Cluster.HolderRanking())
-	s.TakeTurns(j.plan.Turns(e.Parts))
+	s.TakeTurns(turns)
 	s.SetPartSize(j.plan.ResultSize() / int64(len(e.Parts)))
 	proposal, others := j.coordinator.Proposer().Propose(), l.Cluster.Others(j.coordinator.Stewards())
 	l.background(func(ctx context.Context) func(time.Time) {
+		if sheds {
+			l.Replicas.Space.ReclaimFor(ctx, replica.Reclaim{Job: e.Job}, storing...)
+		}
 		isOpposed := l.propose(ctx, proposal, others)
 		err := l.Cluster.Wire.Drive(ctx, s, l.Replicas.Asker(replica.Placement{Job: e.Job, Receipts: receipts, Class: protocol.SpaceCopy}))
 		isAgreed := !isOpposed() && err == nil
@@ -67,7 +81,13 @@ func (l *loop) settled(now time.Time, j *job, e scheduler.Settle, s *scheduler.S
 			l.checkResults(scheduler.Check{Job: e.Job, Task: e.Last[0], Deps: e.Last})
 		}
 	case mayEnd:
-		l.publish(now, j.plan.FinalFact(s.Copies()))
+		final := j.plan.FinalFact(s.Copies())
+		hasSingleCopy := final.Copies == 1 && len(l.Cluster.Storing()) > 1
+		if hasSingleCopy && !final.Voidable() && j.needsSecondCopy() {
+			l.perform(now, j.awaitSecondCopy(now))
+			return
+		}
+		l.publish(now, final)
 	}
 }
 
