@@ -44,7 +44,7 @@ func (p *process) mountTree() string {
 func TestResultInTheMeshIsReplicatedBeforeSuccess(t *testing.T) {
 	m := newMachine(t)
 	a := m.start("a", "--allow-exec")
-	b := m.start("b", "--store-quota", "8MiB", "--join", a.invite())
+	b := m.start("b", "--store-quota", "4MiB", "--join", a.invite())
 	m.meets(a, b)
 	mount, input := a.mountTree(), filepath.Join(m.dir, "input")
 	if err := os.WriteFile(input, []byte("line\n"), 0o600); err != nil {
@@ -65,7 +65,7 @@ func TestResultInTheMeshIsReplicatedBeforeSuccess(t *testing.T) {
 		err = cmd.Run()
 		return messages.String(), err
 	}
-	const small, large = 100_000, 9 << 20
+	const small, large = 100_000, 5 << 20
 
 	for _, c := range []struct {
 		redirection string
@@ -75,7 +75,7 @@ func TestResultInTheMeshIsReplicatedBeforeSuccess(t *testing.T) {
 		{"", []string{"--out", mount + "/large-parts/"}},
 		{mount + "/large-redirected", nil},
 	} {
-		if stderr, err := run(large, c.redirection, c.flags...); err == nil || !strings.Contains(stderr, "not replicated") {
+		if stderr, err := run(large, c.redirection, c.flags...); err == nil || !strings.Contains(stderr, "free some space") {
 			t.Errorf("with room for one copy, %v ends with %v: %s", c, err, stderr)
 		}
 	}

@@ -125,12 +125,13 @@ class TestMounts(unittest.TestCase):
             cls.start(name)
         source = cls.root / "laptop" / "source"
         (source / "data" / "sub").mkdir(parents=True)
-        (source / "secret").write_text("outside\n")
         (source / "data" / "a").write_text("inside\n")
         (source / "data" / "relative").symlink_to("../secret")
         (source / "data" / "absolute").symlink_to("/tree/secret")
         shutil.copy("/bin/echo", source / "data" / "echo")
         cls.must("fs", "put", "source", "/tree")
+        (source / "secret").write_text("outside\n")
+        cls.must("fs", "put", "source/secret", "/tree/secret")  # a folder is put without such a name
 
     @classmethod
     def start(cls, name: str, *invitation: str, joins: bool = True) -> None:
