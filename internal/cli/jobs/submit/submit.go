@@ -113,7 +113,7 @@ func (o *Request) Run(ctx context.Context, home config.Home, c *localapi.Client,
 	}
 	st, err := o.collect(ctx, c, started, stdout, stderr)
 	if err == nil {
-		err = o.Out.AwaitCopies(stdout)
+		err = result.AwaitCopies(stdout)
 	}
 	if err == nil {
 		err = result.SkippedTasks(ctx, c, st)
