@@ -139,7 +139,7 @@ func TestRepairLeavesTheReserve(t *testing.T) {
 		if !copied {
 			t.Error("repair has copied nothing")
 		}
-		if _, err := tree.Put(ctx, tempFile(t, uniqueLines(14, 2*mib)), "/small", node.PutOptions{}, nil); err != nil {
+		if _, err := tree.Put(ctx, tempFile(t, uniqueLines(14, 2*mib)), "/small", node.PutOptions{Copies: 1}, nil); err != nil {
 			t.Errorf("a user's write does not get the reserve: %v", err)
 		}
 	})

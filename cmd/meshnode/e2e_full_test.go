@@ -155,7 +155,7 @@ func TestRepairOnSmallDisks(t *testing.T) {
 		}
 		return filled
 	})
-	a.must("put", random("small", 5<<20), "/small")
+	a.must("put", "--copies", "1", random("small", 5<<20), "/small")
 	want := lines(t, m, 5<<20/10)
 	if got := a.must("run", "--map", "exec:cat", "--in", filepath.Join(m.dir, "lines")); got != want {
 		t.Errorf("the result has %d bytes, want %d", len(got), len(want))
