@@ -69,7 +69,7 @@ func (fs *featureSet) openLeftovers() (core.Feature, error) {
 	c := fs.core
 	fs.leftovers = leftover.New(leftover.Config{Cluster: c.Cluster, Dir: c.Config.Path(leftoversDir), Lookup: c.Jobs.Lookup})
 	fs.commands.Scripts.Leftovers = fs.leftovers
-	return core.Feature{Run: fs.leftovers.Run}, nil
+	return core.Feature{Run: fs.leftovers.Run, Erase: fs.leftovers.EraseRemoved}, nil
 }
 
 func (fs *featureSet) openMounts() (f core.Feature, _ error) {
@@ -110,7 +110,7 @@ func (fs *featureSet) openEvents() (f core.Feature, err error) {
 	if err != nil {
 		return f, err
 	}
-	return core.Feature{Run: fs.events.Run}, nil
+	return core.Feature{Run: fs.events.Run, Erase: fs.events.EraseRemoved}, nil
 }
 
 func (fs *featureSet) openIPFS() (core.Feature, error) {

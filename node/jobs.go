@@ -231,9 +231,9 @@ func (n *Node) Choose(ctx context.Context, job, root protocol.CID) error {
 	return n.core.Jobs.Choose(ctx, job, root)
 }
 
-// RemoveJob deletes an ended job, after which it is unknown. Its result, logs and inputs become
-// garbage on every node, unless a path, a pin or another job needs them. Jobs that already wait for it
-// still learn how it ended. RemoveJob fails with ErrUnknownJob, ErrNotSubmitter and ErrNotFinished.
+// RemoveJob deletes an ended job, after which it is unknown. Its commands, variables, results, logs and inputs
+// become garbage on every node, unless a path, a pin or another job needs them; see Collect. Jobs that already
+// wait for it still learn how it ended. RemoveJob fails with ErrUnknownJob, ErrNotSubmitter and ErrNotFinished.
 func (n *Node) RemoveJob(ctx context.Context, job protocol.CID) (RemovedJob, error) {
 	return n.core.Jobs.Remove(ctx, job)
 }

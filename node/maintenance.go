@@ -124,9 +124,10 @@ func (n *Node) Short(ctx context.Context) Short {
 	return s
 }
 
-// Collect removes the blocks on this node that nothing keeps. The node also does this periodically.
+// Collect removes the blocks on this node that nothing keeps, and compacts its store. With All, it also erases the
+// removed jobs. The node also does all this periodically.
 func (n *Node) Collect(ctx context.Context, o CollectOptions) (Collected, error) {
-	return n.core.Collector.Collect(ctx, o)
+	return n.core.Collector.CollectAndCompact(ctx, o)
 }
 
 // StoreUsage divides the bytes of a node's store among their owners. See [api.StoreUsage].

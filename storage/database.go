@@ -100,7 +100,13 @@ type lazyFS struct {
 	volatile bool     // nothing is ever synced
 	mu       sync.Mutex
 	open     map[*lazyFile]struct{} // logs that are being written
+
+	reusing    sync.Mutex  // held while an obsolete log is renamed or emptied
+	isEmptying atomic.Bool // see emptyAfter
 }
+
+// logSuffix ends the names of Pebble's write-ahead logs.
+const logSuffix = ".log"
 
 // compaction is Pebble's write category for compactions, which it retries if they fail.
 const compaction vfs.DiskWriteCategory = "pebble-compaction"
@@ -120,6 +126,12 @@ func (l *lazyFS) Create(name string, category vfs.DiskWriteCategory) (f vfs.File
 }
 
 func (l *lazyFS) ReuseForWrite(oldname, newname string, category vfs.DiskWriteCategory) (f vfs.File, err error) {
+	l.reusing.Lock()
+	defer l.reusing.Unlock()
+	if l.isEmptying.Load() {
+		_ = l.empty(oldname) // Pebble would not survive an error, and the next compaction empties this log
+	}
+
 	err = l.ballast.retry(func() (err error) { f, err = l.FS.ReuseForWrite(oldname, newname, category); return err })
 	if err != nil {
 		return nil, err
@@ -142,7 +154,7 @@ func (l *lazyFS) wrap(name string, f vfs.File) vfs.File {
 	switch {
 	case l.volatile:
 		return &unsynced{f}
-	case !strings.HasSuffix(name, ".log"):
+	case !strings.HasSuffix(name, logSuffix):
 		return f
 	}
 	lazy := &lazyFile{unsynced: unsynced{f}, fs: l}

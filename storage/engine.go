@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"context"
 	"errors"
 	"fmt"
 
@@ -23,6 +24,9 @@ type engine interface {
 	newBatch() writeBatch
 	// checkpoint creates a directory with a database that has all earlier writes. It shares the tables by hard links.
 	checkpoint(dir string) error
+	// Flush writes the memtables to tables, and begins a new log.
+	Flush() error
+	Compact(ctx context.Context, start, end []byte, parallelize bool) error
 }
 
 // keyWriter changes keys, either at once or as part of a batch.

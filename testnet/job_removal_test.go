@@ -37,9 +37,6 @@ func submitOn(t *testing.T, n *node.Node, program, input string, after ...protoc
 	return job
 }
 
-// manifestOnly exceeds what a node keeps of a removed job.
-const manifestOnly = 4 << 10
-
 // TestRemovedJobFreesItsSpace removes a job while only its submitter and one coordinator are online.
 // The other nodes may have its result, only its input, or nothing.
 func TestRemovedJobFreesItsSpace(t *testing.T) {
@@ -83,7 +80,7 @@ func TestRemovedJobFreesItsSpace(t *testing.T) {
 			collectAll(t, ctx, net)
 			for i := range nodes {
 				n := net.Node(i)
-				if size := n.Status().Bytes; size > manifestOnly {
+				if size := n.Status().Bytes; size > 0 {
 					t.Errorf("node %d still stores %d bytes", i, size)
 				}
 				if _, err := n.JobStatus(ctx, job); !errors.Is(err, node.ErrUnknownJob) {

@@ -20,8 +20,7 @@ import (
 )
 
 const (
-	// minNoted is the size from which df says how to free something. Removed jobs leave their manifests
-	// until they expire.
+	// minNoted is the size from which df says how to free something.
 	minNoted = 1 << 20
 	// maxJobsNoted is the number of jobs that df names.
 	maxJobsNoted = 5

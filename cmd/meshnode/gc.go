@@ -21,7 +21,8 @@ func newGC(a *app) *cobra.Command {
 		details: `A node collects garbage every few minutes, so run gc only if you need the space now.
 Pinned content, files in the shared tree, data that jobs need and data in use are kept.
 Without --all, a block is removed only after two collections, ten minutes apart, have
-found it unreferenced. meshnode df shows what is kept.`,
+found it unreferenced. With --all, gc also erases the removed jobs. It then compacts the
+store, so that no file keeps deleted data. meshnode df shows what is kept.`,
 		example: "meshnode gc --dry-run --all\nmeshnode gc --all",
 		json:    true,
 		onNode: func(x *invocation) error {

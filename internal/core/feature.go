@@ -41,6 +41,9 @@ type Feature struct {
 	Ports    func(ctx context.Context, member peer.ID) []api.Port                       // see activity.Service
 	Cache    repair.Envs                                                                // gives way when the store is full
 
+	// Erase deletes what the feature keeps of removed jobs. It is called before the store is compacted.
+	Erase func(ctx context.Context)
+
 	Start func() error              // is called before the node joins its mesh
 	Run   func(ctx context.Context) // lasts as long as the node
 	Close func() error              // is called after the node's context has ended, even without Start
@@ -75,6 +78,9 @@ func (n *Node) Add(f Feature) {
 	}
 	if f.Cache != nil {
 		n.Collector.Envs = f.Cache
+	}
+	if f.Erase != nil {
+		n.Collector.Erasers = append(n.Collector.Erasers, f.Erase)
 	}
 }
 

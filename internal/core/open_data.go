@@ -26,6 +26,7 @@ import (
 	"github.com/meshnode/meshnode/internal/core/job/retention"
 	"github.com/meshnode/meshnode/internal/core/net/cluster"
 	"github.com/meshnode/meshnode/internal/core/net/mesh/datadir"
+	"github.com/meshnode/meshnode/internal/core/pool/durable"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/scheduler"
 	"github.com/meshnode/meshnode/storage"
@@ -137,6 +138,7 @@ func (n *Node) openRepair() error {
 	log := n.Config.Logger
 	n.retention = &retention.Policy{
 		Cluster: n.Cluster, Store: n.Store, Ledgers: n.Ledgers, Replicas: n.Replicas, Lookup: n.LookUpJob, Logger: log,
+		Entries: n.Entries, KeyOf: durable.KeyOf,
 	}
 	shared := repair.Config{
 		Cluster: n.Cluster, Store: n.Store, Replicas: n.Replicas, Entries: n.Entries, Jobs: n.retention, Pending: n.Pending,

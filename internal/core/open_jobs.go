@@ -109,7 +109,7 @@ func (n *Node) openEngine() (err error) {
 		Cluster: n.Cluster, Store: n.Store, Ledgers: n.Ledgers, Replicas: n.Replicas, Runner: n.Runner, Memos: n.Entries,
 		Repair: n.Repair, Meter: n.Meter.Meter, Keys: n.jobKeys, Group: n.Group, Logger: c.Logger, DiskFull: n.Collector.DiskFull,
 		AwaitWake: c.Faults.AwaitWake, Grace: c.scale(scheduler.RepairGrace), Window: c.Faults.Window, MaxOpen: c.Faults.MaxOpenJobs,
-		Ended: func(job protocol.CID) { n.Jobs.NoteEnded(job) },
+		Ended: func(job protocol.CID) { n.Jobs.NoteEnded(job) }, Erasing: n.Collector.NoteErasure,
 	})
 	if err != nil {
 		return err
@@ -121,6 +121,7 @@ func (n *Node) openEngine() (err error) {
 	n.jobKeys.Coordinators = n.Engine
 	n.Jobs = client.New(client.Config{
 		Cluster: n.Cluster, Store: n.Store, Replicas: n.Replicas, Local: n.Engine, Group: n.Group, Logger: c.Logger,
+		DeleteEntries: n.retention.DeleteEntries,
 	})
 	return nil
 }
@@ -147,6 +148,7 @@ func (n *Node) openJobs() (err error) {
 	if err != nil {
 		return err
 	}
+	n.Collector.Erasers = append(n.Collector.Erasers, n.Checkpoints.EraseRemoved)
 	n.Batch = &batch.Service{
 		Cluster: n.Cluster, Store: n.Store, Replicas: n.Replicas, Jobs: n.Jobs, Coordinators: n.Engine,
 		Checkpoints: n.Checkpoints, Submitter: n.Submit, Logger: log,

@@ -33,8 +33,9 @@ const (
 
 // Retention says which data jobs still need.
 type Retention interface {
-	// Release decides, for each ended job, whether its inputs and intermediate results may go.
-	Release(ctx context.Context)
+	// Release decides, for each ended job, whether its inputs and intermediate results may go. It erases the
+	// jobs that were removed a while ago or, if it is urgent, all that were removed.
+	Release(ctx context.Context, isUrgent bool)
 	// ReleaseRest is like Release for the jobs that the last one has left open. It suffices while the store is unchanged.
 	ReleaseRest(ctx context.Context)
 	// Keep adds the blocks that a job needs on this node.
@@ -73,6 +74,8 @@ type CollectorConfig struct {
 type Collector struct {
 	// Envs is nil unless a feature sets it before the node starts.
 	Envs Envs
+	// Erasers delete what other services keep of removed jobs. They are added before the node starts.
+	Erasers []func(context.Context)
 
 	cfg    CollectorConfig
 	full   chan struct{}
@@ -113,6 +116,7 @@ func (c *Collector) Run(ctx context.Context) {
 		select {
 		case <-tick.C:
 			c.collectIfDue(ctx)
+			c.compactIfDue(ctx)
 		case <-c.full:
 			if lifetime.Sleep(ctx, c.restLeft(ctx)) {
 				c.Evict(ctx)
@@ -127,7 +131,7 @@ func (c *Collector) collectAndLog(ctx context.Context, o storage.CollectOptions)
 		c.cfg.Logger.Info("failed to pin the content of an earlier release; retrying later", "error", err)
 	}
 	if !o.All {
-		c.cfg.Retention.Release(ctx)
+		c.cfg.Retention.Release(ctx, false)
 	}
 	done, err := c.Collect(ctx, o)
 	switch {
@@ -215,7 +219,7 @@ func (c *Collector) release(ctx context.Context, o storage.CollectOptions) error
 		c.cfg.Logger.Info("failed to delete expired pins", "error", err)
 	}
 	if o.All { // so that the intermediate results of ended jobs go too
-		c.cfg.Retention.Release(ctx)
+		c.cfg.Retention.Release(ctx, true)
 	}
 	if o.Held {
 		if err := c.cfg.Replicas.Leases.EndHeld(); err != nil {

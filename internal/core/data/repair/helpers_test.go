@@ -258,7 +258,7 @@ func (w worker) SendLedger(_ context.Context, id protocol.CID) error {
 // idle keeps nothing for jobs, and has no legacy content and no expiring pins.
 type idle struct{}
 
-func (idle) Release(context.Context)                                 {}
+func (idle) Release(context.Context, bool)                           {}
 func (idle) ReleaseRest(context.Context)                             {}
 func (idle) Keep(context.Context, protocol.CID, *storage.Kept) error { return nil }
 func (idle) MarkIntermediate(context.Context, map[protocol.CID]bool) {}

@@ -15,7 +15,7 @@ type countedRetention struct {
 	releases int
 }
 
-func (c *countedRetention) Release(context.Context) { c.releases++ }
+func (c *countedRetention) Release(context.Context, bool) { c.releases++ }
 
 // collectFor runs a node's periodic collections for some time, and returns how many were not skipped.
 func (n *node) collectFor(t *testing.T, d time.Duration) int {

@@ -93,7 +93,9 @@ type Entry struct {
 // EntryOf returns the entry of an ended job. The caller adds what the summary does not tell.
 func EntryOf(s *ledger.Summary) Entry {
 	r := Row{JobBrief: s.State.Brief(), KeepUntil: s.KeepUntil, Copies: s.State.Wanted, Version: VersionOf(s)}
-	r.LacksResult = !s.IsWhole() && !s.Removed()
+	r.LacksResult = !s.IsWhole()
+	r.IsErased = s.IsTombstone
+	r.IsSelfContained = s.IsTombstone
 	if r.Started.IsZero() {
 		r.Started = s.Created
 	}
@@ -122,6 +124,23 @@ func (c *Catalog) Put(entries ...Entry) error {
 		}
 	}
 	return c.apply(u)
+}
+
+// Erase replaces a job's ledger and entry, if it has any, with a tombstone. It does all of that or nothing.
+func (c *Catalog) Erase(tombstone *ledger.Summary, isRemote bool) error {
+	job := tombstone.State.Job
+	records, err := c.ledgers.Keys(job)
+	if err != nil {
+		return err
+	}
+
+	row := EntryOf(tombstone).Row
+	row.IsRemote = isRemote
+	return c.apply(update{
+		added:   []*Row{&row},
+		pairs:   []storage.Pair{{Key: summaryPrefix + job.String(), Value: protocol.Encode(tombstone)}},
+		deleted: append(records, historyPrefix+job.String()),
+	})
 }
 
 // Retract deletes the entry of a job that is kept until the given time, and marks the job as changed.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/meshnode/meshnode/internal/core/job/ledger"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -29,6 +30,7 @@ func (c *Catalog) Page(loaded []protocol.JobBrief, q *protocol.JobList) (page []
 	stored := func(l list) iter.Seq[protocol.JobBrief] {
 		return func(yield func(protocol.JobBrief) bool) {
 			failure := c.eachListedFrom(l, from, func(r *Row) error {
+				r.recognizeName(filter.Names)
 				if filter.Matches(&r.JobBrief) && !isLoaded[r.Job] && !yield(r.JobBrief) {
 					return errEnough
 				}
@@ -55,6 +57,15 @@ func (c *Catalog) Page(loaded []protocol.JobBrief, q *protocol.JobList) (page []
 	}
 	page, more = cut(jobs, total, q)
 	return page, more, err
+}
+
+// recognizeName gives an erased job its name back, if that is among the given ones.
+func (r *Row) recognizeName(names []string) {
+	for _, name := range names {
+		if r.IsErased && r.Name == ledger.ErasedName(r.Job, name) {
+			r.Name = name
+		}
+	}
 }
 
 // listsFor returns the lists in which a filter may select jobs. The longest come last.

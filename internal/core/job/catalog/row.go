@@ -28,6 +28,8 @@ type Row struct {
 	IsSelfContained bool
 	// LacksResult means that this node knows of the job's result, but does not have the receipts that lead to it.
 	LacksResult bool
+	// IsErased means that the job has only a tombstone, and no manifest or ledger; see Catalog.Erase.
+	IsErased bool
 	// Roots are all that the job needs on this node until it expires, besides its manifest. They are known only for a
 	// self-contained job without inputs, and are otherwise nil.
 	Roots []protocol.CID
@@ -63,6 +65,7 @@ const (
 	flagRemote
 	flagSelfContained
 	flagLacksResult
+	flagErased
 )
 
 const (
@@ -118,6 +121,9 @@ func (r *Row) flags() (flags byte) {
 	if r.LacksResult {
 		flags |= flagLacksResult
 	}
+	if r.IsErased {
+		flags |= flagErased
+	}
 	return flags
 }
 
@@ -126,6 +132,7 @@ func (r *Row) setFlags(flags byte) {
 	r.IsRemote = flags&flagRemote != 0
 	r.IsSelfContained = flags&flagSelfContained != 0
 	r.LacksResult = flags&flagLacksResult != 0
+	r.IsErased = flags&flagErased != 0
 }
 
 // records returns both stored forms of the row.

@@ -64,6 +64,15 @@ func (s *Service) Run(ctx context.Context) {
 	}
 }
 
+// EraseRemoved drops the records of removed jobs at once, which Run does within a minute.
+func (s *Service) EraseRemoved(ctx context.Context) {
+	for job := range s.records.deadlines() {
+		if st, _ := s.cfg.JobState(ctx, job); st.Removal != nil { // in doubt, they stay
+			_ = s.records.drop(job, func(protocol.Key) bool { return true }) // Run tries again
+		}
+	}
+}
+
 // maintain does one round of Run for a job that expires at until.
 func (s *Service) maintain(ctx context.Context, job protocol.CID, until time.Time, u *upkeep) error {
 	if err := s.dropUnneeded(ctx, job, until, u); err != nil {

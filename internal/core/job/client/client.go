@@ -15,6 +15,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/libp2p/go-libp2p/core/peer"
 	"golang.org/x/sync/semaphore"
 
 	"github.com/meshnode/meshnode/api"
@@ -30,14 +31,14 @@ import (
 type Local interface {
 	AwaitResumed(ctx context.Context) error
 	AwaitMilestone(ctx context.Context, job protocol.CID, untilResult bool, timeout time.Duration)
-	Compare(ctx context.Context, ended []protocol.JobVersion) (*protocol.Comparison, error)
+	Compare(ctx context.Context, from peer.ID, ended []protocol.JobVersion) (*protocol.Comparison, error)
 	Home(job protocol.CID) (region string, known bool)
 	State(ctx context.Context, job protocol.CID) *protocol.JobState
 	List(ctx context.Context, q *protocol.JobList) (page []protocol.JobState, more int)
 	Stalled(ctx context.Context) []protocol.JobState
 }
 
-// Config holds the dependencies of a Client. Every field is required.
+// Config holds the dependencies of a Client. Every field but DeleteEntries is required.
 type Config struct {
 	Cluster  *cluster.Cluster
 	Store    *storage.Store
@@ -45,6 +46,8 @@ type Config struct {
 	Local    Local
 	Group    *lifetime.Group
 	Logger   *slog.Logger
+	// DeleteEntries is retention.Policy.DeleteEntries.
+	DeleteEntries func(ctx context.Context, job protocol.CID, m *protocol.Manifest, results func() []protocol.CID) error
 }
 
 // Client queries and controls jobs.
@@ -56,6 +59,8 @@ type Client struct {
 	group    *lifetime.Group
 	log      *slog.Logger
 
+	deleteEntries func(context.Context, protocol.CID, *protocol.Manifest, func() []protocol.CID) error
+
 	finder *finder
 	lister *lister
 
@@ -66,6 +71,7 @@ type Client struct {
 // New returns a Client, and registers the handlers for other nodes' status and list queries.
 func New(cfg Config) *Client {
 	c := &Client{cluster: cfg.Cluster, store: cfg.Store, replicas: cfg.Replicas, local: cfg.Local, group: cfg.Group, log: cfg.Logger}
+	c.deleteEntries = cfg.DeleteEntries
 	c.crowd.polls = semaphore.NewWeighted(maxPolls)
 	c.finder = &finder{cluster: cfg.Cluster, local: cfg.Local, log: cfg.Logger}
 	c.lister = &lister{cluster: cfg.Cluster, local: cfg.Local, group: cfg.Group, started: time.Now()}

@@ -111,7 +111,9 @@ func (f *finder) askRegions(ctx context.Context, job protocol.CID) *protocol.Job
 // ask returns the merged state of a job on some nodes, or nil, and the number that responded.
 func (f *finder) ask(ctx context.Context, nodes []peer.ID, job protocol.CID, wait time.Duration) (best *protocol.JobState, answered int) {
 	knows := func(a *protocol.StatusAnswer) bool { return a.Status != nil && a.Status.Job == job }
-	suffices := func(a *protocol.StatusAnswer) bool { return knows(a) && !mayBeVoid(a.Status) } // a slower node may know better
+	suffices := func(a *protocol.StatusAnswer) bool { // a slower node may know better
+		return knows(a) && !mayBeVoid(a.Status) && !mayLackEnd(a.Status)
+	}
 	answers := cluster.AskAll(ctx, f.cluster, nodes, protocol.StatusCall, &protocol.JobRef{Job: job}, wait, suffices)
 	for _, a := range answers {
 		if knows(a) {
@@ -121,10 +123,13 @@ func (f *finder) ask(ctx context.Context, nodes []peer.ID, job protocol.CID, wai
 	return best, len(answers)
 }
 
+// mayLackEnd reports whether a view may be that of a node which has learned of a job's removal, but not of its end.
+func mayLackEnd(s *protocol.JobState) bool { return s.Removal != nil && !Succeeded(s) }
+
 // serveStatus returns this node's view of a job, or for a node of another region that of the region.
-func (f *finder) serveStatus(ctx context.Context, _ peer.ID, q *protocol.JobRef) (*protocol.StatusAnswer, error) {
+func (f *finder) serveStatus(ctx context.Context, from peer.ID, q *protocol.JobRef) (*protocol.StatusAnswer, error) {
 	if q.Ended != nil {
-		compared, err := f.local.Compare(ctx, q.Ended.Jobs)
+		compared, err := f.local.Compare(ctx, from, q.Ended.Jobs)
 		return &protocol.StatusAnswer{Compared: compared}, err
 	}
 	f.local.AwaitMilestone(ctx, q.Job, q.UntilResult, q.Patience)

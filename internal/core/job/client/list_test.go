@@ -8,6 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/libp2p/go-libp2p/core/peer"
+
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/core/job/catalog"
 	"github.com/meshnode/meshnode/internal/core/job/jobquery"
@@ -24,7 +26,7 @@ func (fakeLocal) AwaitMilestone(context.Context, protocol.CID, bool, time.Durati
 func (fakeLocal) Home(protocol.CID) (string, bool)                                  { return "", false }
 func (fakeLocal) Stalled(context.Context) []protocol.JobState                       { return nil }
 
-func (fakeLocal) Compare(context.Context, []protocol.JobVersion) (*protocol.Comparison, error) {
+func (fakeLocal) Compare(context.Context, peer.ID, []protocol.JobVersion) (*protocol.Comparison, error) {
 	return nil, nil
 }
 

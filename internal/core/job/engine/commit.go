@@ -42,10 +42,21 @@ func (cm *committer) admit(ctx context.Context, doc []byte) (protocol.CID, *prot
 	if err := cm.Cluster.MaySubmit(m.Submitter); err != nil {
 		return "", nil, err
 	}
-	if err := cm.Store.Put(ctx, id, doc); err != nil {
-		return "", nil, fmt.Errorf("storing the manifest: %w", err)
+	if err := cm.storeManifest(ctx, id, doc); err != nil {
+		return "", nil, err
 	}
 	return id, m, nil
+}
+
+// storeManifest fails with errErased.
+func (cm *committer) storeManifest(ctx context.Context, id protocol.CID, doc []byte) error {
+	if cm.catalog.Summary(id).Erased() {
+		return errErased
+	}
+	if err := cm.Store.Put(ctx, id, doc); err != nil {
+		return fmt.Errorf("storing the manifest: %w", err)
+	}
+	return nil
 }
 
 // bytesPerJob is about what the records of a small job take on a disk once it has ended.
@@ -234,8 +245,8 @@ func (cm *committer) acceptCommit(ctx context.Context, from peer.ID, q *protocol
 	if len(q.Facts) > protocol.MaxReceiptBatch {
 		return errors.New("the request has too many facts")
 	}
-	if err := cm.Store.Put(ctx, id, q.Manifest); err != nil {
-		return fmt.Errorf("storing the manifest: %w", err)
+	if err := cm.storeManifest(ctx, id, q.Manifest); err != nil {
+		return err
 	}
 	if err := cm.ensureJob(ctx, id, cm.id); err != nil {
 		return err

@@ -62,6 +62,8 @@ type Config struct {
 	AwaitWake func(context.Context)
 	// Ended is called when a job ends, or gets new records afterward. It must not block.
 	Ended func(job protocol.CID)
+	// Erasing is called before data of a removed job is deleted or freed. It may be nil.
+	Erasing func()
 	// Grace is how long a node may be absent before others take its jobs. The default is scheduler.RepairGrace.
 	Grace time.Duration
 	// Window and MaxOpen replace the size of each queue's window and protocol.MaxOpenJobs, for tests.

@@ -60,6 +60,7 @@ func (e *Engine) register(w *rpc.Wire) {
 		return &protocol.PlainAnswer{Answerer: e.Replicas.Room()}, err
 	})
 	rpc.Handle(w, protocol.HandJobsCall, e.acceptJobs)
+	rpc.Handle(w, tombstonesCall, e.acceptTombstones)
 	rpc.Handle(w, protocol.ProposeCall, e.answerProposal)
 	rpc.Handle(w, protocol.RunsCall, e.runs)
 	rpc.Handle(w, protocol.ExplainCall, e.explain)
@@ -114,6 +115,14 @@ func (e *Engine) explain(ctx context.Context, _ peer.ID, q *protocol.Explain) (*
 // cancel records and forwards a fact that cancels, stops or removes a job, withdraws one of its tasks, or chooses
 // its result.
 func (e *Engine) cancel(ctx context.Context, _ peer.ID, q *protocol.Cancel) (*protocol.CancelAnswer, error) {
+	return e.applyRequest(ctx, q, "")
+}
+
+// applyRequest is cancel for a caller that may know the job's submitter; see freeUnknown.
+func (e *Engine) applyRequest(ctx context.Context, q *protocol.Cancel, submitter peer.ID) (*protocol.CancelAnswer, error) {
+	if e.catalog.Summary(q.Job).Erased() {
+		return &protocol.CancelAnswer{Known: true}, e.freeRemoved(q.Job)
+	}
 	b, err := e.verify.Open(ctx, &protocol.Done{Job: q.Job, Facts: []protocol.Signed{q.Fact}})
 	if err != nil {
 		return &protocol.CancelAnswer{}, err
@@ -135,10 +144,13 @@ func (e *Engine) cancel(ctx context.Context, _ peer.ID, q *protocol.Cancel) (*pr
 	if !known {
 		err = e.Group.Err()
 	}
-	if err == nil && fact.Kind == protocol.Removed {
-		err = e.endLeases(ctx, fact)
-	}
-	if err == nil && fact.Kind == protocol.Resolved {
+	switch {
+	case err != nil:
+	case fact.Kind == protocol.Removed && known:
+		err = e.freeRemoved(q.Job)
+	case fact.Kind == protocol.Removed:
+		err = e.freeUnknown(ctx, fact, submitter)
+	case fact.Kind == protocol.Resolved:
 		_ = e.adoptChoice(ctx, q.Job) // followChoice tries again
 	}
 	return &protocol.CancelAnswer{Known: known}, err

@@ -19,7 +19,10 @@ import (
 // Compare compares a peer's versions of jobs with this node's. It loads no job. A job whose end this node knows, but not
 // its result, counts as unknown, because the node is no copy of it. So does a job that this node holds, unless the peer
 // knows its end.
-func (e *Engine) Compare(ctx context.Context, theirs []protocol.JobVersion) (*protocol.Comparison, error) {
+//
+// No ledger has the version of a tombstone. So the peer is sent the removal of an erased job, and then counts as agreeing
+// if it knows that the job has ended.
+func (e *Engine) Compare(ctx context.Context, from peer.ID, theirs []protocol.JobVersion) (*protocol.Comparison, error) {
 	type copyOfJob struct {
 		version     protocol.Digest
 		lacksResult bool
@@ -39,7 +42,12 @@ func (e *Engine) Compare(ctx context.Context, theirs []protocol.JobVersion) (*pr
 	for _, v := range theirs {
 		own, known := inLoop[v.Job]
 		if !known {
-			if s := e.catalog.Summary(v.Job); s != nil {
+			s := e.catalog.Summary(v.Job)
+			if s.Erased() && v.Digest != (protocol.Digest{}) {
+				e.tellRemoval(from, v.Job)
+				continue
+			}
+			if s != nil {
 				row := catalog.EntryOf(s).Row
 				own, known = copyOfJob{row.Version, row.LacksResult}, true
 			}
@@ -114,6 +122,9 @@ func (e *Engine) acceptJobs(ctx context.Context, from peer.ID, q *protocol.HandJ
 	}
 
 	for _, handed := range q.Jobs {
+		if isErased := e.tellRemoval(from, handed.Job); isErased {
+			continue
+		}
 		if err := e.Replicas.StoreInline(ctx, handed.Sent); err != nil {
 			return answer, fmt.Errorf("storing job %s: %w", handed.Job, err)
 		}

@@ -30,7 +30,7 @@ const (
 // sweeper keeps the loop and the disk in line: it loads the jobs that are only on disk, and deletes those
 // that have expired. One goroutine calls resume and then run.
 //
-// A ledger whose manifest is unknown is never deleted, because its expiry is unknown too. Clocks are
+// A ledger whose manifest is unknown is not swept, because its expiry is unknown too. Clocks are
 // compared before a sweep if the last sample is stale, so that expiry follows the mesh's time.
 type sweeper struct {
 	*loader
@@ -73,6 +73,10 @@ func (s *sweeper) strays() []protocol.CID {
 // manifests from other nodes.
 func (s *sweeper) loadStrays(ctx context.Context, fetches int) {
 	for _, id := range s.strays() {
+		if s.catalog.Summary(id).Erased() { // a record has arrived during the erasure
+			_ = s.Erase(ctx, id) // the next search tries again
+			continue
+		}
 		doc, err := s.Store.Get(ctx, id)
 		if err != nil && fetches > 0 {
 			fetches--

@@ -49,7 +49,7 @@ const (
 )
 
 // ensureJob makes sure that a job is in the loop. It reads the manifest from disk, or fetches it
-// from the peer that mentioned the job. It fails with errExpired.
+// from the peer that mentioned the job. It fails with errExpired and errErased.
 func (ld *loader) ensureJob(ctx context.Context, id protocol.CID, from peer.ID) error {
 	return ld.ensureJobFor(ctx, id, from, forMessage)
 }
@@ -57,6 +57,9 @@ func (ld *loader) ensureJob(ctx context.Context, id protocol.CID, from peer.ID) 
 func (ld *loader) ensureJobFor(ctx context.Context, id protocol.CID, from peer.ID, why purpose) error {
 	if m := ld.manifest(id); m != nil {
 		return ld.checkLife(id, m)
+	}
+	if ld.catalog.Summary(id).Erased() {
+		return errErased
 	}
 	if m, stored, isCataloged := ld.readCataloged(ctx, id); isCataloged {
 		return ld.loadWith(id, m, stored, from, why)
@@ -120,11 +123,17 @@ func (ld *loader) loadWith(id protocol.CID, m *protocol.Manifest, stored ledger.
 	if from == ld.id && len(stored.Facts)+len(stored.Receipts) == 0 { // only a commit or an early start loads such a job
 		why = forCommit
 	}
-	loaded := false
-	if err := ld.do(ctx, func(now time.Time) { loaded = ld.loop.loadJob(now, id, m, stored, why) }); err != nil {
+	var isErased, loaded bool
+	err := ld.do(ctx, func(now time.Time) {
+		isErased = ld.catalog.Summary(id).Erased() // a collection may have run since the ledger was read
+		loaded = !isErased && ld.loop.loadJob(now, id, m, stored, why)
+	})
+	switch {
+	case err != nil:
 		return fmt.Errorf("loading job %s: %w", id, err)
-	}
-	if !loaded {
+	case isErased:
+		return errErased
+	case !loaded:
 		return rpc.WithCause(api.RefusedFull,
 			fmt.Errorf("job %s was not accepted: this node already has %d unfinished jobs; "+
 				"use another node, or wait until some of them end", id, maxJobs))
@@ -150,17 +159,22 @@ func (ld *loader) loadParked(ctx context.Context, jobs []protocol.CID) {
 	}
 }
 
-// loadArchived loads a job if it has ended and is not in the loop.
-func (ld *loader) loadArchived(ctx context.Context, id protocol.CID) {
-	if ld.manifest(id) == nil && ld.catalog.Summary(id) != nil {
+// loadArchived loads a job if it has ended and is not in the loop. It reports whether the job is erased instead.
+func (ld *loader) loadArchived(ctx context.Context, id protocol.CID) (isErased bool) {
+	if ld.manifest(id) != nil {
+		return false
+	}
+	s := ld.catalog.Summary(id)
+	if s != nil {
 		ld.loadKnown(ctx, id)
 	}
+	return s.Erased()
 }
 
 // loadKnown loads a job that is in the catalog, and reports whether it is now in the loop.
 func (ld *loader) loadKnown(ctx context.Context, id protocol.CID) bool {
 	err := ld.ensureJob(ctx, id, ld.id)
-	if err != nil && ctx.Err() == nil && !errors.Is(err, errExpired) {
+	if err != nil && ctx.Err() == nil && !errors.Is(err, errExpired) && !errors.Is(err, errErased) {
 		ld.Logger.Warn("failed to load a job", "job", id, "error", err)
 	}
 	return err == nil

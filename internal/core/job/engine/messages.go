@@ -24,7 +24,9 @@ import (
 func (e *Engine) Receive(ctx context.Context, from peer.ID, m protocol.Message) {
 	known := func(job protocol.CID) bool {
 		err := e.ensureJob(ctx, job, from)
-		if err != nil && ctx.Err() == nil {
+		if errors.Is(err, errErased) {
+			e.answerErased(from, job, m)
+		} else if err != nil && ctx.Err() == nil {
 			e.Cluster.RefuseErr(rpc.WithCause(api.RefusedJob, err))
 		}
 		return err == nil
@@ -32,7 +34,10 @@ func (e *Engine) Receive(ctx context.Context, from peer.ID, m protocol.Message) 
 	handle := func(now time.Time) { e.loop.dispatcher.handle(now, from, m) }
 	switch m := m.(type) {
 	case *protocol.Offer:
-		e.loadArchived(ctx, m.Job) // so that the sender learns of its end
+		if isErased := e.loadArchived(ctx, m.Job); isErased { // so that the sender learns of its end
+			e.tellRemoval(from, m.Job)
+			return
+		}
 		if m.Seat != nil && !known(m.Job) {
 			return
 		}

@@ -234,6 +234,7 @@ func (e *Engine) List(ctx context.Context, q *protocol.JobList) (page []protocol
 	for i, st := range e.states(ctx, ids) {
 		if st != nil {
 			st.Started = selected[i].Started // so that all nodes agree on the order
+			st.Name = selected[i].Name       // the catalog recognizes the name of an erased job
 			page = append(page, *st)
 		}
 	}

@@ -6,6 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/libp2p/go-libp2p/core/peer"
+
 	"github.com/meshnode/meshnode/internal/core/net/cluster/clustertest"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage"
@@ -63,6 +65,6 @@ func (*States) Stalled(context.Context) []protocol.JobState { return nil }
 func (*States) List(context.Context, *protocol.JobList) ([]protocol.JobState, int) { return nil, 0 }
 
 // Compare returns no comparison.
-func (*States) Compare(context.Context, []protocol.JobVersion) (*protocol.Comparison, error) {
+func (*States) Compare(context.Context, peer.ID, []protocol.JobVersion) (*protocol.Comparison, error) {
 	return nil, nil
 }

@@ -191,15 +191,21 @@ func (s *Store) jobsUnder(prefix string) ([]protocol.CID, error) {
 
 // Delete removes a job's ledger.
 func (s *Store) Delete(job protocol.CID) error {
+	keys, err := s.Keys(job)
+	if err != nil {
+		return err
+	}
+	return s.store.UpdateMetas(keys, nil)
+}
+
+// Keys returns the keys that Delete deletes.
+func (s *Store) Keys(job protocol.CID) ([]string, error) {
 	keys := []string{releasedPrefix + job.String(), ChangeMark(job).Key}
 	err := s.store.ListMeta(jobPrefix(job), func(key string, _ []byte) error {
 		keys = append(keys, key)
 		return nil
 	})
-	if err != nil {
-		return err
-	}
-	return s.store.UpdateMetas(keys, nil)
+	return keys, err
 }
 
 // Outcome is what the result of a job consists of.

@@ -17,13 +17,20 @@ type Summary struct {
 	KeepUntil time.Time `cbor:"5,keyasint"`
 	// Version is what anti-entropy compares. Summaries of older releases have none.
 	Version protocol.Digest `cbor:"10,keyasint,omitzero"`
+	// IsTombstone means that the job is erased, and that this is all the node has of it; see Tombstone.
+	IsTombstone bool `cbor:"11,keyasint,omitempty"`
 }
 
 // Removed reports whether the job was removed. The summary may be nil.
 func (s *Summary) Removed() bool { return s != nil && s.State.Removal != nil }
 
+// Erased reports whether the summary is a tombstone. It may be nil.
+func (s *Summary) Erased() bool { return s != nil && s.IsTombstone }
+
 // IsContested reports whether the job has had successes with different outputs. The summary may be nil.
 func (s *Summary) IsContested() bool { return s != nil && !s.State.Contest.IsZero() }
 
-// IsWhole reports whether the job's ledger on this node describes how it ended. The summary may be nil.
-func (s *Summary) IsWhole() bool { return s != nil && (s.End != protocol.Final || s.Outcome != nil) }
+// IsWhole reports whether this node has all the records that an ended job needs. The summary may be nil.
+func (s *Summary) IsWhole() bool {
+	return s != nil && (s.End != protocol.Final || s.Outcome != nil || s.Removed())
+}

@@ -46,6 +46,11 @@ func (c *courier) deliver(ctx context.Context, rows []catalog.Row) (differed, di
 	c.full = nil
 	now := c.cfg.Cluster.Clock.Now()
 	rows = slices.DeleteFunc(rows, func(r catalog.Row) bool { return now.After(r.KeepUntil) }) // no node accepts them
+	if err := c.handTombstones(ctx, rows); err != nil {
+		return nil, nil, err
+	}
+
+	rows = slices.DeleteFunc(rows, func(r catalog.Row) bool { return r.IsErased })
 	for some := range slices.Chunk(rows, protocol.MaxEndedJobs) {
 		different, unknown, err := c.compare(ctx, some)
 		if err != nil {
@@ -66,6 +71,21 @@ func (c *courier) deliver(ctx context.Context, rows []catalog.Row) (differed, di
 		}
 	}
 	return differed, disputed, nil
+}
+
+// handTombstones delivers the erased jobs among some rows. They need no comparison, because they are small, and the
+// peer keeps another version until it has erased the job too.
+func (c *courier) handTombstones(ctx context.Context, rows []catalog.Row) error {
+	var erased []protocol.CID
+	for _, r := range rows {
+		if r.IsErased {
+			erased = append(erased, r.Job)
+		}
+	}
+	if len(erased) == 0 {
+		return nil
+	}
+	return c.cfg.Jobs.HandTombstones(ctx, erased, c.peer)
 }
 
 // isLeftToRepair reports whether repair gives a job to the nodes that lack it, together with its result.

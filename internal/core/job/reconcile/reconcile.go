@@ -49,6 +49,8 @@ type Jobs interface {
 	Pack(ctx context.Context, job protocol.CID) (protocol.HandedJob, bool)
 	// Exchange loads a job, and starts to merge its ledger with a peer's.
 	Exchange(ctx context.Context, job protocol.CID, with peer.ID)
+	// HandTombstones gives a peer the tombstones of some erased jobs, and adopts those of the peer that are better.
+	HandTombstones(ctx context.Context, jobs []protocol.CID, to peer.ID) error
 }
 
 // Config holds the dependencies of a Reconciler. Every field is required.

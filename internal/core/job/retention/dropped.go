@@ -20,7 +20,7 @@ func (p *Policy) CatchUp(ctx context.Context, job protocol.CID) {
 	}
 	p.reported.add(job, st.Schedule.Dropped)
 	if st.Removal != nil {
-		p.applyRemoval(ctx, job, *st.Removal)
+		p.applyRemoval(ctx, st)
 	}
 }
 

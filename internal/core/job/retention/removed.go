@@ -21,8 +21,8 @@ const (
 )
 
 // applyRemovals acts on the removals that this node was not sent, for example because it was offline.
-// Anti-entropy brings them to the ledgers in a job's region. A node that holds only a job's inputs or
-// logs, or belongs to another region, asks before it collects, as it does for other nodes' pins.
+// Anti-entropy brings them to the ledgers in a job's region. A node that holds only a job's inputs, logs
+// or receipts, or belongs to another region, asks before it collects, as it does for other nodes' pins.
 //
 // It also ends the leases of the jobs that were freed, and of those whose submission was abandoned. It returns the
 // jobs that only other nodes can tell about.
@@ -41,13 +41,13 @@ func (p *Policy) applyRemovals(ctx context.Context, jobs, leasing []protocol.CID
 		remote := s != nil && !p.Cluster.IsLocal(s.State.Region)
 		switch {
 		case s.Removed() && leased:
-			p.applyRemoval(ctx, job, *s.State.Removal)
+			p.applyRemoval(ctx, s.State)
 		case isFreed(s) && leased:
 			endLeases(job)
 		case s.Removed():
 		case onlyLeased:
 			rest.leasing = append(rest.leasing, job)
-		case remote:
+		case remote, s == nil && !p.hasManifest(ctx, job):
 			rest.jobs = append(rest.jobs, job)
 		}
 	}
@@ -61,7 +61,7 @@ func (p *Policy) applyRemovals(ctx context.Context, jobs, leasing []protocol.CID
 	fanout.Each(parallelLookups, unknown, func(_ int, job protocol.CID) {
 		switch st, err := p.Lookup(asking, job); {
 		case err == nil && st.Removal != nil:
-			p.applyRemoval(ctx, job, *st.Removal)
+			p.applyRemoval(ctx, st)
 		case err == nil && st.Freed, writes[job].Ended() && errors.Is(err, cause.ErrNoMemberKnows):
 			endLeases(job)
 		}
@@ -69,8 +69,13 @@ func (p *Policy) applyRemovals(ctx context.Context, jobs, leasing []protocol.CID
 	return rest
 }
 
-func (p *Policy) applyRemoval(ctx context.Context, job protocol.CID, fact protocol.Signed) {
-	if err := p.ApplyRemoval(ctx, job, fact); err != nil && ctx.Err() == nil {
-		p.Logger.Warn("failed to free the data of a removed job", "job", job, "error", err)
+func (p *Policy) hasManifest(ctx context.Context, job protocol.CID) bool {
+	has, err := p.Store.Has(ctx, job)
+	return err == nil && has
+}
+
+func (p *Policy) applyRemoval(ctx context.Context, st protocol.JobState) {
+	if err := p.ApplyRemoval(ctx, st); err != nil && ctx.Err() == nil {
+		p.Logger.Warn("failed to free the data of a removed job", "job", st.Job, "error", err)
 	}
 }

@@ -28,7 +28,8 @@ type Engine interface {
 	EachJob(func(protocol.CID, *catalog.Row)) error
 	Summary(ctx context.Context, job protocol.CID) *ledger.Summary
 	SyncLedger(ctx context.Context, job protocol.CID)
-	ApplyRemoval(ctx context.Context, job protocol.CID, fact protocol.Signed) error
+	ApplyRemoval(ctx context.Context, st protocol.JobState) error
+	Erase(ctx context.Context, job protocol.CID) error
 }
 
 // Policy implements repair.Jobs and repair.Retention. Every exported field is required.
@@ -41,6 +42,9 @@ type Policy struct {
 	Logger   *slog.Logger
 	// Lookup asks other nodes for the state of a job; see client.Client.
 	Lookup func(ctx context.Context, job protocol.CID) (protocol.JobState, error)
+	// Entries has the memos and the keys of jobs. KeyOf returns the entry that may record a job; see durable.KeyOf.
+	Entries Entries
+	KeyOf   func(*protocol.Manifest) (name protocol.EntryName, hasKey bool)
 
 	reported droppedRuns
 	rest     atomic.Pointer[openQuestions] // after the last release
@@ -148,7 +152,7 @@ func (j jobData) items() (needed []scheduler.Item, obsolete []protocol.CID) {
 		return needed, obsolete
 	}
 
-	if j.summary != nil && j.local && !j.expired {
+	if j.summary != nil && j.local && !j.expired && !j.summary.Erased() {
 		needed = append(needed, scheduler.Item{Root: j.id, Kind: scheduler.ItemLedger, Copies: m.Copies, Primary: true, Ranked: true})
 		if o := j.summary.Outcome; o != nil {
 			result := scheduler.Item{Job: j.id, Copies: m.Copies, Primary: true, Written: j.summary.State.Finished}
@@ -230,10 +234,13 @@ func mayReopen(s *ledger.Summary) bool { return s != nil && s.State.Voidable && 
 
 // Keep implements repair.Retention. Until a job is released, this node keeps its inputs and all its
 // results. After that, it keeps only the job's outcome and record; but see keepsFinished. Of a removed job
-// only the manifest stays, without which its ledger could not be loaded. Intermediate results go as soon as
+// only the manifest stays, until the job is erased. Intermediate results go as soon as
 // the job has ended, because they may take the space that the copies of its result need.
 func (p *Policy) Keep(ctx context.Context, job protocol.CID, kept *storage.Kept) error {
 	summary := p.Summary(ctx, job)
+	if summary.Erased() {
+		return nil
+	}
 	if summary.Removed() {
 		kept.Alone = append(kept.Alone, job)
 		return nil
@@ -299,16 +306,16 @@ func rivalResults(m *protocol.Manifest, records ledger.Batch, s *ledger.Summary,
 func isFreed(s *ledger.Summary) bool { return s != nil && s.State.Freed }
 
 // Release implements repair.Retention (rules R3 and R4).
-func (p *Policy) Release(ctx context.Context) {
+func (p *Policy) Release(ctx context.Context, isUrgent bool) {
 	leasing, _ := p.Replicas.Leases.Jobs() // the collection that follows reports these errors
 	jobs, _ := p.jobsExcept(listsNeeds)
-	p.releaseAmong(ctx, jobs, leasing)
+	p.releaseAmong(ctx, jobs, leasing, isUrgent)
 }
 
 // ReleaseRest implements repair.Retention.
 func (p *Policy) ReleaseRest(ctx context.Context) {
 	if rest := p.rest.Load(); rest != nil {
-		p.releaseAmong(ctx, rest.jobs, rest.leasing)
+		p.releaseAmong(ctx, rest.jobs, rest.leasing, false)
 	}
 }
 
@@ -318,8 +325,9 @@ type openQuestions struct {
 	leasing []protocol.CID // those of which this node has only leases, and that may have been removed
 }
 
-func (p *Policy) releaseAmong(ctx context.Context, jobs, leasing []protocol.CID) {
+func (p *Policy) releaseAmong(ctx context.Context, jobs, leasing []protocol.CID, isUrgent bool) {
 	rest := p.applyRemovals(ctx, jobs, leasing)
+	rest.jobs = append(rest.jobs, p.eraseRemoved(ctx, jobs, isUrgent)...)
 	for _, job := range jobs {
 		if !p.release(ctx, job) {
 			rest.jobs = append(rest.jobs, job)

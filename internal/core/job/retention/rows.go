@@ -12,8 +12,11 @@ import (
 // reading their manifests and ledgers.
 
 // listsNeeds reports whether a row says all that its job needs until it expires. Such a job has nothing to release.
-// A job of another region does not count, because this node has to ask whether it was removed.
-func listsNeeds(r *catalog.Row) bool { return len(r.Roots) > 0 && !r.IsRemote }
+// A job of another region does not count, because this node has to ask whether it was removed. Nor does a
+// removed job, until it is erased.
+func listsNeeds(r *catalog.Row) bool {
+	return r.IsErased || len(r.Roots) > 0 && !r.IsRemote && !r.Removed
+}
 
 // Each implements repair.Jobs.
 func (p *Policy) Each(f func(job protocol.CID, listed []scheduler.Item)) error {
@@ -24,15 +27,15 @@ func (p *Policy) Each(f func(job protocol.CID, listed []scheduler.Item)) error {
 			return
 		}
 
-		items = append(items[:0], scheduler.Item{Root: job, Kind: scheduler.ItemBlock})
-		if !r.Removed {
-			items = appendNeeds(items, r)
+		if !r.IsErased {
+			items = appendNeeds(items[:0], r)
+			f(job, items)
 		}
-		f(job, items)
 	})
 }
 
 func appendNeeds(items []scheduler.Item, r *catalog.Row) []scheduler.Item {
+	items = append(items, scheduler.Item{Root: r.Job, Kind: scheduler.ItemBlock})
 	if r.Phase != protocol.PhaseOpen {
 		items = append(items, scheduler.Item{Root: r.Job, Kind: scheduler.ItemLedger})
 	}

@@ -30,6 +30,16 @@ func (j *Job) retryEntry() protocol.EntryName {
 	return protocol.KeyedJobName(retryScope, string(j.ID))
 }
 
+// KeyOf returns the entry that may record a job, if that is a call with a key or a retry.
+func KeyOf(m *protocol.Manifest) (name protocol.EntryName, hasKey bool) {
+	if m.Func() == "" {
+		return name, false
+	}
+	args, isDurable := mapfunc.ParseDurable(m.Stages[0].Steps[0].Args)
+	retried := &Job{ID: m.RetryOf(), Durable: args}
+	return retried.retryEntry(), isDurable && (args.Entry != "" || retried.ID.Defined())
+}
+
 // Retry submits what has failed of an ended job, for the function with the given name. It returns the same job when it
 // is called again. It fails with api.ErrNotFinished, with api.ErrEnded if nothing has failed, and as Submit does.
 func (s *Service) Retry(ctx context.Context, j *Job, name string) (out api.Retried, err error) {

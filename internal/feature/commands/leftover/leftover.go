@@ -150,17 +150,22 @@ func (s *Service) evict() {
 func (s *Service) Run(ctx context.Context) {
 	for lifetime.Sleep(ctx, sweepEvery) {
 		s.evict()
-		removed := map[protocol.CID]bool{}
-		for _, info := range s.reports() {
-			text, _, _ := strings.Cut(info.Name(), ".")
-			job, err := protocol.ParseCID(text)
-			if _, asked := removed[job]; err == nil && !asked {
-				st, _ := s.cfg.Lookup(ctx, job) // in doubt, they stay
-				removed[job] = st.Removal != nil
-			}
-			if removed[job] {
-				_ = os.Remove(filepath.Join(s.cfg.Dir, info.Name())) // the next sweep tries again
-			}
+		s.EraseRemoved(ctx)
+	}
+}
+
+// EraseRemoved removes the reports of removed jobs.
+func (s *Service) EraseRemoved(ctx context.Context) {
+	removed := map[protocol.CID]bool{}
+	for _, info := range s.reports() {
+		text, _, _ := strings.Cut(info.Name(), ".")
+		job, err := protocol.ParseCID(text)
+		if _, asked := removed[job]; err == nil && !asked {
+			st, _ := s.cfg.Lookup(ctx, job) // in doubt, they stay
+			removed[job] = st.Removal != nil
+		}
+		if removed[job] {
+			_ = os.Remove(filepath.Join(s.cfg.Dir, info.Name())) // the next sweep tries again
 		}
 	}
 }

@@ -7,6 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/libp2p/go-libp2p/core/peer"
+
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/core/job/client"
 	"github.com/meshnode/meshnode/internal/core/job/jobtest"
@@ -42,7 +44,7 @@ func (f *fakeJobs) List(_ context.Context, q *protocol.JobList) ([]protocol.JobS
 	return page, len(f.jobs) - q.From - len(page)
 }
 
-func (f *fakeJobs) Compare(ctx context.Context, ended []protocol.JobVersion) (*protocol.Comparison, error) {
+func (f *fakeJobs) Compare(ctx context.Context, _ peer.ID, ended []protocol.JobVersion) (*protocol.Comparison, error) {
 	c := &protocol.Comparison{}
 	for _, v := range ended {
 		if f.State(ctx, v.Job) == nil {
