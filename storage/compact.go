@@ -28,20 +28,21 @@ func (s *Store) Compact(ctx context.Context) error {
 		return ctx.Err()
 	}
 
-	if err := s.compact(ctx); err != nil {
+	if err = s.checkSpace(logGrowth); err == nil {
+		err = s.meta.compact(ctx, filepath.Join(s.dir, metaDir))
+	}
+	if err != nil {
 		return fmt.Errorf("compacting the store in %s: %w", s.dir, wrapFull(err))
 	}
 	return nil
 }
 
-func (s *Store) compact(ctx context.Context) error {
-	if err := s.checkSpace(logGrowth); err != nil {
+// compact empties the logs of the database in dir, and merges all its tables.
+func (db *database) compact(ctx context.Context, dir string) error {
+	if err := db.logs.emptyAfter(dir, db.Flush); err != nil {
 		return err
 	}
-	if err := s.meta.logs.emptyAfter(filepath.Join(s.dir, metaDir), s.meta.Flush); err != nil {
-		return err
-	}
-	return s.meta.Compact(ctx, []byte{0}, []byte{0xff}, false)
+	return db.Compact(ctx, []byte{0}, []byte{0xff}, false)
 }
 
 // emptyAfter calls flush, which must make the logs in dir obsolete, and then empties those logs. Pebble keeps

@@ -21,7 +21,7 @@ func (p *process) submitMarked(marker string) (jobs []string) {
 	write(p.t, filepath.Join(dir, "run.sh"), "echo "+marker+` $1 $WORD | tee left "$MESHNODE_CHECKPOINT" >&2; exit 3`)
 	for _, args := range [][]string{
 		{"submit", "--", "echo " + marker},
-		{"submit", "--name", "train", "--env", "WORD=" + marker, "--return", "none", "run.sh", marker},
+		{"submit", "--name", "train", "--on", p.name, "--env", "WORD=" + marker, "--return", "none", "run.sh", marker},
 		{"each", "--detach", "echo {}; echo {} >&2", ":::", marker, "other"},
 	} {
 		job := strings.TrimSpace(p.expect(dir, 0, "", args...))

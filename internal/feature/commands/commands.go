@@ -79,12 +79,24 @@ func (h *Host) countInProcess(ctx context.Context, w task.Work, next task.RunFun
 	return next(ctx, w)
 }
 
+// clearCaches removes the cached scripts and files of all jobs that are not running. The caches do not know which jobs
+// have used an entry, and the next task that needs one extracts it again.
+func (h *Host) clearCaches(context.Context) {
+	if h.Residents != nil {
+		h.Residents.StopIdle()
+	}
+	h.Children.ClearCache()
+	h.binaries.Clear()
+	h.sets.Clear()
+}
+
 // Feature returns the feature. With network, a sandbox lets the jobs that ask for it use the network.
 func (h *Host) Feature(network bool) core.Feature {
 	f := core.Feature{
 		Launchers: map[protocol.ProgramKind]task.Launcher{protocol.Exec: h.launchCommand, protocol.Binary: h.launchBinary},
 		Hook:      h.countInProcess,
 		Workers:   h,
+		Erase:     h.clearCaches,
 	}
 	if h.IsAllowed() {
 		f.Offer = protocol.Needs{Kinds: []protocol.ProgramKind{protocol.Exec}, Sandbox: h.Tenants.Confines(), Network: network}

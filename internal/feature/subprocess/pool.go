@@ -88,6 +88,9 @@ func NewPool(cfg Config) *Pool {
 // Size returns Config.Size.
 func (p *Pool) Size() int { return p.cfg.Size }
 
+// StopIdle stops the idle children, and with them removes the files that they keep from their last runs.
+func (p *Pool) StopIdle() { p.children.trim(0) }
+
 // Close fails all runs with ErrClosed, stops the workers and the children, and waits for them. It may
 // be called twice.
 func (p *Pool) Close() error {

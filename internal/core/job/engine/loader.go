@@ -174,7 +174,8 @@ func (ld *loader) loadArchived(ctx context.Context, id protocol.CID) (isErased b
 // loadKnown loads a job that is in the catalog, and reports whether it is now in the loop.
 func (ld *loader) loadKnown(ctx context.Context, id protocol.CID) bool {
 	err := ld.ensureJob(ctx, id, ld.id)
-	if err != nil && ctx.Err() == nil && !errors.Is(err, errExpired) && !errors.Is(err, errErased) {
+	isGone := errors.Is(err, errExpired) || errors.Is(err, errErased)
+	if err != nil && ctx.Err() == nil && !isGone {
 		ld.Logger.Warn("failed to load a job", "job", id, "error", err)
 	}
 	return err == nil

@@ -44,8 +44,8 @@ func (a tombstonesAnswer) Bounded() bool { return tombstonesBounded(a.Better) }
 
 func tombstonesBounded(all []ledger.Summary) bool {
 	isMalformed := func(s ledger.Summary) bool {
-		isTombstone := s.IsTombstone && s.Removed() && s.State.Job.Defined() && s.State.State.Ended()
-		return !isTombstone || !(protocol.StatusAnswer{Status: &s.State}).Bounded()
+		isTombstone := s.IsTombstone && s.Removed() && s.State.State.Ended()
+		return !isTombstone || !s.State.Job.Defined() || !(protocol.StatusAnswer{Status: &s.State}).Bounded()
 	}
 	return len(all) <= maxTombstones && !slices.ContainsFunc(all, isMalformed)
 }
@@ -101,7 +101,8 @@ func (e *Engine) acceptTombstones(ctx context.Context, from peer.ID, q *tombston
 		if own.Erased() && own.Supersedes(t) {
 			a.Better = append(a.Better, *own)
 		}
-		if own.Erased() && !t.Supersedes(own) || own.Removed() && !own.Erased() {
+		isBetter := own.Erased() && t.Supersedes(own)
+		if own.Removed() && !isBetter {
 			continue
 		}
 

@@ -32,5 +32,8 @@ func (s *Summary) IsContested() bool { return s != nil && !s.State.Contest.IsZer
 
 // IsWhole reports whether this node has all the records that an ended job needs. The summary may be nil.
 func (s *Summary) IsWhole() bool {
-	return s != nil && (s.End != protocol.Final || s.Outcome != nil || s.Removed())
+	if s == nil {
+		return false
+	}
+	return s.End != protocol.Final || s.Outcome != nil || s.Removed()
 }

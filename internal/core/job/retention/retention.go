@@ -152,7 +152,8 @@ func (j jobData) items() (needed []scheduler.Item, obsolete []protocol.CID) {
 		return needed, obsolete
 	}
 
-	if j.summary != nil && j.local && !j.expired && !j.summary.Erased() {
+	hasEndedLedger := j.summary != nil && !j.summary.Erased()
+	if hasEndedLedger && j.local && !j.expired {
 		needed = append(needed, scheduler.Item{Root: j.id, Kind: scheduler.ItemLedger, Copies: m.Copies, Primary: true, Ranked: true})
 		if o := j.summary.Outcome; o != nil {
 			result := scheduler.Item{Job: j.id, Copies: m.Copies, Primary: true, Written: j.summary.State.Finished}

@@ -15,7 +15,10 @@ import (
 // A job of another region does not count, because this node has to ask whether it was removed. Nor does a
 // removed job, until it is erased.
 func listsNeeds(r *catalog.Row) bool {
-	return r.IsErased || len(r.Roots) > 0 && !r.IsRemote && !r.Removed
+	if r.Removed {
+		return r.IsErased
+	}
+	return len(r.Roots) > 0 && !r.IsRemote
 }
 
 // Each implements repair.Jobs.

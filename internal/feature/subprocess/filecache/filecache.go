@@ -159,10 +159,29 @@ func (k *Cache) release(c protocol.CID) {
 		if !oldest.Defined() {
 			return // all entries are in use; the slot count limits how many
 		}
-		if claim := k.entries[oldest].claim; claim != nil {
-			claim.Release()
-		}
-		delete(k.entries, oldest)
-		_ = os.RemoveAll(filepath.Join(k.dir, oldest.String()+k.suffix)) // the node tries again when it starts
+		k.evict(oldest)
 	}
+}
+
+// Clear evicts all entries that are not in use, and what an earlier process has left.
+func (k *Cache) Clear() {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if !k.cleared {
+		_ = os.RemoveAll(k.dir) // the first use tries again
+	}
+	for c, e := range k.entries {
+		if e.users == 0 {
+			k.evict(c)
+		}
+	}
+}
+
+// evict removes an unused entry. The caller holds mu.
+func (k *Cache) evict(c protocol.CID) {
+	if claim := k.entries[c].claim; claim != nil {
+		claim.Release()
+	}
+	delete(k.entries, c)
+	_ = os.RemoveAll(filepath.Join(k.dir, c.String()+k.suffix)) // the node tries again when it starts
 }

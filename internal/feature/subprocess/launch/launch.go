@@ -36,6 +36,9 @@ func New(cfg Config) *Host {
 	return &Host{Config: cfg, files: filecache.New(filepath.Join(cfg.Dir, "files"), "", keepFiles, MaxFile)}
 }
 
+// ClearCache removes the cached files that no task is using.
+func (h *Host) ClearCache() { h.files.Clear() }
+
 // Prepare fetches the files and side inputs of a launch, and describes its run except for the program. Both are valid
 // until release is called.
 func (h *Host) Prepare(ctx context.Context, l *task.Launch) (run subprocess.Run, files []subprocess.File, release func(), err error) {
