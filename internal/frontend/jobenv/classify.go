@@ -26,6 +26,8 @@ type Class struct {
 	Sealable bool `json:"sealable"` // a job's SealedEnv can hold it
 	// Setting means that the variable is Ordinary, and so evidently harmless that Python sends it unasked.
 	Setting bool `json:"setting"`
+	// CredentialInCode is the verdict if the name is that of a module's attribute; see secret.IsCredentialInCode.
+	CredentialInCode bool `json:"credential_in_code"`
 }
 
 // Classify applies the filter of Export.ProjectAll to NAME=VALUE, for workers that have no copy of the project.
@@ -33,6 +35,7 @@ type Class struct {
 func Classify(pair string) Class {
 	name, value, _ := strings.Cut(pair, "=")
 	class := Class{Kind: Ordinary, Sealable: protocol.CheckSealedEnv([]string{pair}) == nil}
+	class.CredentialInCode = secret.IsCredentialInCode(pair)
 	switch {
 	case mayHoldCredential(name, value):
 		class.Kind = Credential

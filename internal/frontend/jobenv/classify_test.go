@@ -17,7 +17,9 @@ func TestClassifyAgreesWithProjectAll(t *testing.T) {
 		"DB=postgres://ada:word@db/sales": Credential,
 		"https_proxy=http://ada:word@gw":  Credential,
 	} {
-		if got := Classify(pair); got != (Class{Kind: want, Sealable: true, Setting: want == Ordinary}) {
+		got := Classify(pair)
+		got.CredentialInCode = false // it has its own test
+		if got != (Class{Kind: want, Sealable: true, Setting: want == Ordinary}) {
 			t.Errorf("%s is %+v, want %s", pair, got, want)
 		}
 		var spec api.JobSpec

@@ -37,6 +37,7 @@ class _Verdict(NamedTuple):
     kind: str
     sealable: bool
     is_setting: bool = False  # it is so evidently harmless that it travels unasked
+    is_credential_in_code: bool = False  # if its name is that of a module's attribute
 
 
 _verdicts: dict[tuple[str, str], _Verdict] = {}
@@ -139,6 +140,12 @@ class Selection:
         return sealed, {n: kind for n, kind in {**withheld, **unsealable}.items() if n not in sealed}
 
 
+def is_credential_in_code(name: str, value: str) -> bool:
+    """Reports whether a module's attribute may hold a credential. It raises OSError if the filter does not answer."""
+    text = value.encode(errors="replace").replace(b"\0", b" ").decode()
+    return _ask({name: text})[name].is_credential_in_code
+
+
 def _passable(names: Iterable[str]) -> list[str]:
     """Leaves out what a node has given to this process, since a secret may have any name and value."""
     own = [name for name in names if not name.startswith("MESHNODE_")]
@@ -188,5 +195,7 @@ def _ask(values: Mapping[str, str]) -> dict[str, _Verdict]:
     if len(_verdicts) > _MAX_VERDICTS:
         _verdicts.clear()
     for pair, found in zip(pairs, classes):
-        known[pair[0]] = _verdicts[pair] = _Verdict(found["kind"], found["sealable"], found.get("setting", False))
+        in_code = found.get("credential_in_code", found["kind"] == CREDENTIAL)
+        verdict = _Verdict(found["kind"], found["sealable"], found.get("setting", False), in_code)
+        known[pair[0]] = _verdicts[pair] = verdict
     return known

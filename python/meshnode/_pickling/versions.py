@@ -188,6 +188,12 @@ def _self_assigned(module: str) -> set[str]:
     return origins.known[module].self_assigned if module in origins.known else set()
 
 
+def _is_credential(name: str, value: str | bytes) -> bool:
+    from .._caller.variables import is_credential_in_code  # imported late, since it needs this package
+
+    return is_credential_in_code(name.rpartition(".")[2], os.fsdecode(value[:_MAX_SECRET]))
+
+
 def _describe(module: str, name: str, value: Any, mark: bytes | None) -> _Sent:
     if value is origins.ABSENT:
         return _Sent(value, mark, Attribute(b"", False))
@@ -197,7 +203,7 @@ def _describe(module: str, name: str, value: Any, mark: bytes | None) -> _Sent:
     file = fingerprints.Limited(MAX_ATTRIBUTE)
     packer = _AttributePacker(file, module, name)
     try:
-        if isinstance(value, (str, bytes)) and value and variables.is_secret(name, os.fsdecode(value[:_MAX_SECRET])):
+        if isinstance(value, (str, bytes)) and value and _is_credential(name, value):
             report_once(
                 ("attribute", module, name),
                 f"warning: {module}.{name} is withheld as a credential: pass it in the call",

@@ -31,13 +31,6 @@ _OF_MACHINE = re.compile(
     re.IGNORECASE,
 )
 
-_SECRET_NAME = re.compile(
-    r"SECRET|PASSW|CREDENTIAL|AUTHORIZATION|CONNECTION_STRING|WEBHOOK|_(PASS|PWD)$", re.IGNORECASE
-)
-# These names are common for other things too, such as SORT_KEY, so the value must be long enough for a key.
-_KEY_NAME, _KEY_VALUE = re.compile(r"(KEY|TOKEN|AUTH|DSN|_PAT)\d*(_|$)", re.IGNORECASE), re.compile(r"[\w+/=.:-]{16}")
-_SECRET_VALUE = re.compile(r"://[^/\s]*@|PRIVATE KEY|^Bearer |(?i:password|key|token|sig)=")
-
 _CONTROL_IN_PS = r"(?:[ ?.]|\\[0-7]{3}|\\?\^.)"
 
 
@@ -51,12 +44,6 @@ def inherit(values: dict[str, str], filtered: bool) -> None:
 
 def of_machine(name: str) -> bool:
     return _OF_MACHINE.fullmatch(name) is not None
-
-
-def is_secret(name: str, value: str) -> bool:
-    """Reports whether a module's attribute may hold a credential, such as one that it has read from a file."""
-    is_key = _KEY_NAME.search(name) and _KEY_VALUE.search(value)
-    return bool(is_key or _SECRET_NAME.search(name) or _SECRET_VALUE.search(value))
 
 
 def initial() -> dict[str, str]:

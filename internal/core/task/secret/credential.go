@@ -23,9 +23,15 @@ var (
 	locationName = regexp.MustCompile(`(?i)_(FILE|PATH|DIR)$`)
 	// credentialValue matches private keys and the tokens of common services, under any name.
 	credentialValue = regexp.MustCompile(`PRIVATE KEY-----|^(hf_|gh[pousr]_|github_pat_|glpat-|sk-|[sr]k_(live|test)_|AIza|npm_|pypi-|xox[abp]-|AKIA|eyJ)[\w.-]{16,}$|` +
-		`^[\w.-]+:\S+@(tcp|unix)\(|://hooks\.|/api/webhooks/`) // a DSN of MySQL, and the URLs of webhooks
+		`^Bearer \S|^[\w.-]+:\S+@(tcp|unix)\(|://hooks\.|/api/webhooks/`) // a DSN of MySQL, and the URLs of webhooks
 	// embeddedPassword matches the password in a URL or a connection string.
 	embeddedPassword = regexp.MustCompile(`(?i)://[^/@:\s]*:([^/\s]+)@|\b(?:password|pwd|token|secret|api_?key|sig)=([^&;\s]+)`)
+	// keyWord matches the words that programs also use for other things than credentials, as in SORT_KEY and pad_token.
+	keyWord = regexp.MustCompile(`(?i)(KEY|TOKEN|AUTH|DSN|_PAT)\d*(_|$)`)
+	// longWord matches a value that is long enough for a key.
+	longWord = regexp.MustCompile(`[\w+/=.:-]{16}`)
+	// keyInURL matches a URL whose user or query may be a key.
+	keyInURL = regexp.MustCompile(`(?i)://[^/\s]*@|[?&;]\w*(key|token)=`)
 	// httpLogin matches a header that authorizes a request, and a URL whose user may be a token.
 	httpLogin = regexp.MustCompile(`(?i)authorization[:=]|https?://[^/\s]+@`)
 )
@@ -51,6 +57,17 @@ func SuggestsCredential(name string) bool { return suggestiveName.MatchString(na
 func MayHoldCredential(pair string) bool {
 	name, value, _ := strings.Cut(pair, "=")
 	return IsCredential(pair) || strings.HasPrefix(name, "GIT_CONFIG") || MayHoldLogin(value)
+}
+
+// IsCredentialInCode is like MayHoldCredential for the attribute of a program's module. Under a name such as SORT_KEY, only
+// the length of the value decides.
+func IsCredentialInCode(pair string) bool {
+	name, value, _ := strings.Cut(pair, "=")
+	if keyWord.MatchString(name) && longWord.MatchString(value) {
+		return true
+	}
+	name = keyWord.ReplaceAllString(name, "")
+	return MayHoldCredential(name+"="+value) || keyInURL.MatchString(value)
 }
 
 // IsRedacted reports whether NAME=VALUE looks like a credential or a login, and is long enough to be one.

@@ -176,3 +176,16 @@ func TestPasswordNamesWithoutSeparator(t *testing.T) {
 		}
 	}
 }
+
+func TestCredentialsInCode(t *testing.T) {
+	const long = "made0up0made0up0made0up"
+	for pair, want := range map[string]bool{
+		"API_KEY=" + long: true, "apikey=" + long: true, "KEY_PROD=" + long: true, "password=x": true, "SECRET_KEY=x": true,
+		"db_pass=x": true, "header=Bearer x": true, "url=postgres://ada@db/sales": true, "url=https://host/?key=x": true, "model=hf_" + long: true,
+		"SORT_KEY=timestamp": false, "pad_token=<pad>": false, "AUTH=basic": false, "MODEL=" + long: false, "url=https://host/?page=2": false,
+	} {
+		if got := IsCredentialInCode(pair); got != want {
+			t.Errorf("IsCredentialInCode(%q) = %v", pair, got)
+		}
+	}
+}
