@@ -35,6 +35,7 @@ type (
 
 // Add imports a local file or directory and pins it. It returns when three nodes, or all live storing
 // nodes if there are fewer, hold every block. Content that does not fit on one node is spread.
+// It leaves out the credentials in a directory, such as .env, and then returns both what it has stored and ErrInput.
 // Progress may be nil.
 func (n *Node) Add(ctx context.Context, path string, progress Progress) (Added, error) {
 	return n.AddWith(ctx, path, PinOptions{}, progress)

@@ -27,7 +27,10 @@ func newAdd(a *app) *cobra.Command {
 		details: `Any node can read the content by its CID. The command returns once three nodes hold every
 block, and warns if too few nodes have room. Content that does not fit on one node is
 spread over several. It is kept until you run meshnode unpin CID, or for the time given by
---keep. To store a file under a path instead, use meshnode put.`,
+--keep. To store a file under a path instead, use meshnode put.
+
+Credentials in a folder, such as .env, are left out. The command then names them and the
+CID of the rest, and exits with 1.`,
 		example: `meshnode add docs
 meshnode add docs --keep 2w
 meshnode run --map 'exec:tr a-z A-Z' --in $(meshnode add docs)`,

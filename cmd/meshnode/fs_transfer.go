@@ -22,6 +22,7 @@ import (
 	"github.com/meshnode/meshnode/internal/cli/treeops"
 	"github.com/meshnode/meshnode/internal/cli/ui/progress"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
+	"github.com/meshnode/meshnode/internal/core/data/credfile"
 	"github.com/meshnode/meshnode/internal/core/data/meshfs"
 	"github.com/meshnode/meshnode/node"
 )
@@ -79,7 +80,7 @@ Credentials in a folder, such as .env, are left out, and the status is then 1.`,
 				if err := pathcheck.Exists(src); err != nil && !o.KeepLink { // a link may dangle
 					return err
 				}
-				if withheld := meshfs.Withheld(src); inside[src] && withheld != "" { // DIR/. does not name it
+				if withheld, isWithheld := credfile.Check(src); inside[src] && isWithheld { // DIR/. does not name it
 					return meshfs.WithheldError(withheld)
 				}
 				done, err := x.tree.Put(x.ctx, src, dst, o, report)

@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/meshnode/meshnode/internal/base/stabletext"
+	"github.com/meshnode/meshnode/internal/core/data/credfile"
 	"github.com/meshnode/meshnode/internal/core/task/record"
 	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/protocol"
@@ -220,6 +221,9 @@ func (in *input) expand() ([]string, error) {
 		matches = slices.DeleteFunc(matches, func(path string) bool { return hasHiddenMatch(pattern, path) })
 		if len(matches) == 0 {
 			return nil, fmt.Errorf("no file matches %s", pattern)
+		}
+		if err := credfile.RefuseMatches(matches); err != nil {
+			return nil, err
 		}
 		all = append(all, matches...)
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/localfile"
+	"github.com/meshnode/meshnode/internal/core/data/credfile"
 	"github.com/meshnode/meshnode/internal/core/data/meshfs/treewalk"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -101,6 +102,9 @@ func (r *Request) inputsOf(text string) ([]string, error) {
 					continue
 				}
 				matched++
+				if err := refuseMatch(one, path); err != nil {
+					return nil, err
+				}
 				files, err := r.filesIn(path)
 				if err != nil {
 					return nil, err
@@ -113,6 +117,14 @@ func (r *Request) inputsOf(text string) ([]string, error) {
 		}
 	}
 	return out, nil
+}
+
+// refuseMatch fails for a credential, unless the pattern is its name.
+func refuseMatch(pattern, path string) error {
+	if localfile.Clean(pattern) == path {
+		return nil
+	}
+	return credfile.RefuseMatches([]string{path})
 }
 
 // isHidden reports whether Hadoop skips a file with this name.
@@ -154,7 +166,7 @@ func (r *Request) filesIn(path string) ([]string, error) {
 	case len(files) == 0:
 		return nil, errAllHidden
 	}
-	return files, nil
+	return files, credfile.RefuseMatches(files)
 }
 
 var errAllHidden = errors.New("all files are hidden: names that start with _ or . are ignored")

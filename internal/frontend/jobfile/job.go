@@ -13,6 +13,7 @@ import (
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/location"
 	"github.com/meshnode/meshnode/internal/base/quantity"
+	"github.com/meshnode/meshnode/internal/core/data/credfile"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -118,6 +119,9 @@ func (r *reader) expand(i item, what string) []string {
 	case len(paths) > maxItems:
 		r.fail(i.node, "%s: %s matches %d paths, but the limit is %d: name their directory instead", what, path, len(paths), maxItems)
 		return nil
+	}
+	if err := credfile.RefuseMatches(paths); err != nil {
+		r.fail(i.node, "%s: %v", what, err)
 	}
 	return paths
 }

@@ -15,7 +15,6 @@ import (
 	"github.com/meshnode/meshnode/internal/base/location"
 	"github.com/meshnode/meshnode/internal/compat/parallel"
 	"github.com/meshnode/meshnode/internal/compat/parallel/bundle"
-	"github.com/meshnode/meshnode/internal/core/data/credfile"
 	"github.com/meshnode/meshnode/internal/core/task/shellcmd"
 	"github.com/meshnode/meshnode/internal/frontend/project"
 	"github.com/meshnode/meshnode/internal/frontend/shelltext"
@@ -57,6 +56,7 @@ func NewPlan(o Options) (*Plan, error) {
 
 	p := &Plan{options: o, typedReturns: typed, physical: physical, command: command, mentions: o.mentions()}
 	p.rules = bundle.Rules{Dir: dir, Base: sent.paths, SamePaths: o.SamePaths(), Project: o.Project, ProjectAll: o.ProjectAll}
+	p.rules.Arguments = o.fileArguments()
 	p.rules.Implied = checkpoints
 	p.rules.Listing = o.Listing
 	p.rules.NamesHome = o.Project && slices.ContainsFunc(p.mentions, func(m shelltext.Mention) bool { return startsAtHome(m.Path) })
@@ -73,8 +73,7 @@ type selection struct {
 	paths    []string // without duplicates
 }
 
-// describe returns the job's command, and selects what it needs: Options.Files, the script with its modules, and
-// the arguments that are files.
+// describe returns the job's command, and selects what it needs: Options.Files, and the script with its modules.
 func (s *selection) describe() (shellcmd.Command, error) {
 	o := s.options
 	if len(o.Words) == 0 || strings.TrimSpace(o.Words[0]) == "" {
@@ -101,7 +100,6 @@ func (s *selection) describe() (shellcmd.Command, error) {
 			words = slices.Insert(words, 0, interpreter)
 		}
 	}
-	s.addArguments()
 	e.Command = o.commandText(words)
 	return e, nil
 }
@@ -153,21 +151,18 @@ func (s *selection) addScript(local string) (remote string, err error) {
 	return remote, nil
 }
 
-// addArguments selects the words that name local files. An absolute path probably exists on the worker.
-func (s *selection) addArguments() {
-	if s.options.Workdir != "" { // they name the worker's files
-		return
+// fileArguments returns the words that name local files. An absolute path probably exists on the worker.
+func (o *Options) fileArguments() (files []string) {
+	if o.Workdir != "" { // they name the worker's files
+		return nil
 	}
-	for _, word := range s.options.Words {
-		info, err := os.Stat(word)
-		if err != nil || !info.Mode().IsRegular() || path.IsAbs(word) {
-			continue
-		}
-		isWithheld := s.options.ProjectAll && !project.Leaves(word) && credfile.Is(word, info)
-		if !isWithheld {
-			s.addBelowTask(word)
+	for _, word := range o.Words {
+		if info, err := os.Stat(word); err == nil && info.Mode().IsRegular() && !path.IsAbs(word) {
+			local, _ := bundle.Marked(word)
+			files = append(files, local)
 		}
 	}
+	return files
 }
 
 // addBelowTask selects a path that the task sees under a relative name, and returns that name.

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 from collections.abc import Sequence
+from typing import Callable
 
 from .._client import receiver_process
 from .._system.output import first_few, report_once
@@ -20,7 +21,16 @@ def among(root: str, paths: Sequence[str]) -> list[str]:
     return [path for path, reason in zip(paths, reasons) if reason]
 
 
-def leave_out(root: str, named: str, entries: list[str], also_named: Sequence[str]) -> list[str]:
+def refuse(paths: Sequence[str], error: Callable[[str], Exception] = ValueError) -> None:
+    """Raises if a directory or a pattern has selected a credential as input. Leaving it out would change the result."""
+    if found := among(os.getcwd(), paths):
+        text = f"every member could read the job's input, and these files may hold credentials ({first_few(found)})"
+        raise error(f"{text}: move them elsewhere, or name each file that the job is to read")
+
+
+def leave_out(
+    root: str, named: str, entries: list[str], also_named: Sequence[str], remedy: str = "name it in the files argument"
+) -> list[str]:
     """Returns the entries of a named directory or pattern without the credentials, and tells the user."""
     found = among(root, [entry for entry in entries if entry != named])
     if not found:
@@ -28,5 +38,5 @@ def leave_out(root: str, named: str, entries: list[str], also_named: Sequence[st
     below = tuple(path + "/" for path in found)
     if unsent := [path for path in found if path not in also_named and not path.startswith(below)]:
         text = f"note: these files may hold credentials and are not sent ({first_few(unsent)})"
-        report_once(("credentials", *unsent), f"{text}: to send one, name it in the files argument")
+        report_once(("credentials", *unsent), f"{text}: to send one, {remedy}")
     return [entry for entry in entries if not (entry + "/").startswith(below)]

@@ -13,7 +13,7 @@ from typing import NamedTuple
 
 import duckdb
 
-from .._files import local_files
+from .._files import credentials, local_files
 from .._files.contents import is_key
 from ..errors import QueryError
 from ..fsspec import MeshFileSystem
@@ -61,15 +61,17 @@ def match(connection: duckdb.DuckDBPyConnection, pattern: str, kind: str) -> lis
     scheme = _SCHEME.match(pattern)
     if scheme and scheme[3]:
         raise QueryError(f"cannot read {pattern}: copy the data with meshnode put, and use a mesh:// path")
+    path = os.path.expanduser(pattern[scheme.end() :] if scheme else pattern)
     if scheme and scheme[1]:
         found, directory = _shared("/" + pattern[scheme.end() :].lstrip("/"))
     else:
-        found, directory = _local(connection, os.path.expanduser(pattern[scheme.end() :] if scheme else pattern))
+        found, directory = _local(connection, path)
     if directory:  # writers leave markers and checksums beside their data
         found = [file for file in found if not re.search(r"(^|/)[._][^/=]*(/|$)", file.name[len(directory) :])]
         found = [file for file in found if kind and references.format_of(file.name) == kind] or found
     if not found:
         raise QueryError(f"no file matches {pattern}")
+    credentials.refuse([file.name for file in found if file.local and file.name != path], QueryError)
     return found
 
 

@@ -12,7 +12,7 @@ from collections.abc import Iterator
 from typing import NamedTuple, Union
 
 from .._client import api
-from .._files import local_files
+from .._files import credentials, local_files
 
 Path = Union[str, "os.PathLike[str]"]
 
@@ -21,6 +21,9 @@ _SEPARATOR = re.compile(r",(?![^{]*\})")  # a comma outside of braces
 _BRACES = re.compile(r"\{([^{}]*,[^{}]*)\}")
 _SURROGATE = re.compile("[\ud800-\udfff]")  # stands for a byte that is not UTF-8
 _WILDCARD = re.compile(r"[*?[]")
+
+# How the user sends a credential.
+ADD_BY_NAME = "pass its own path to addFile"
 
 
 class Location(NamedTuple):
@@ -71,16 +74,40 @@ def _split_list(text: str) -> list[str]:
     return _SEPARATOR.split(text)
 
 
+def _patterns(paths: Path) -> list[str]:
+    return [os.fspath(paths)] if isinstance(paths, os.PathLike) else _split_list(paths)
+
+
 def match(paths: Path) -> list[Entry]:
     """Returns the files and directories that a comma-separated list of patterns selects."""
-    patterns = [os.fspath(paths)] if isinstance(paths, os.PathLike) else _split_list(paths)
     found = []
-    for pattern in patterns:
+    for pattern in _patterns(paths):
         matches = [entry for variant in _variants(pattern) for entry in _glob(locate(variant))]
         if not matches:
             raise FileNotFoundError(errno.ENOENT, "no file matches the input path", pattern)
         found += matches
     return found
+
+
+def _unnamed(paths: Path, entries: list[Entry]) -> list[str]:
+    """Returns the local paths of those entries that only a wildcard or a directory among paths has selected."""
+    named = {locate(variant) for pattern in _patterns(paths) for variant in _variants(pattern)}
+    return [entry.location.path for entry in entries if not entry.location.shared and entry.location not in named]
+
+
+def without_credentials(paths: Path) -> list[Entry]:
+    """Is like match, but leaves out the credentials that a wildcard selects, and tells the user."""
+    matches = match(paths)
+    unnamed = _unnamed(paths, matches)
+    left_out = set(unnamed).difference(credentials.leave_out("/", "", unnamed, (), ADD_BY_NAME))
+    return [entry for entry in matches if entry.location.shared or entry.location.path not in left_out]
+
+
+def match_input(paths: Path) -> list[Entry]:
+    """Is like match for the input of a job. It refuses the credentials that paths does not name."""
+    matches = match(paths)
+    credentials.refuse(_unnamed(paths, list(files([entry for entry in matches if not entry.location.shared]))))
+    return matches
 
 
 def files(entries: list[Entry]) -> Iterator[Entry]:

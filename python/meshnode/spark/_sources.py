@@ -57,7 +57,7 @@ def _part_of_range(values: range, nothing: object) -> range:
 
 
 def text(site: str, path: _paths.Path, least: int, slots: int, unicode: bool) -> Node:
-    matches = _paths.match(path)
+    matches = _paths.match_input(path)
     _check_text(site, found := list(_paths.files(matches)), _UNREADABLE, "plain, .gz, .bz2 or .zst")
     reader = functools.partial(_formats.read_lines, unicode)
     return _split(site, matches, found, {"text": True}, reader, least, slots)
@@ -73,12 +73,12 @@ def _check_text(site: str, found: list[Entry], unreadable: tuple[str, ...], read
 
 
 def records(site: str, path: _paths.Path, length: int, slots: int) -> Node:
-    matches, reader = _paths.match(path), functools.partial(_formats.read_records, length)
+    matches, reader = _paths.match_input(path), functools.partial(_formats.read_records, length)
     return _split(site, matches, list(_paths.files(matches)), {"record": length}, reader, 1, slots)
 
 
 def pickles(site: str, path: _paths.Path) -> Node:
-    matches = _paths.match(path)
+    matches = _paths.match_input(path)
     found = list(_paths.files(matches))
     fields = {**_inputs(matches, found), "record": -1, "apart": True}
     return _plan.source(site, fields, iter, len(found), estimated=True) if found else numbers(site, range(0), 1)
@@ -112,7 +112,7 @@ def _inputs(matches: list[Entry], found: list[Entry]) -> dict[str, Any]:
 
 def whole_files(site: str, scratch: str, path: _paths.Path, least: int, slots: int, unicode: bool | None) -> Node:
     """Returns a node with the name and the content of each file. If unicode is None, that is not text."""
-    found = list(_paths.files(_paths.match(path)))
+    found = list(_paths.files(_paths.match_input(path)))
     if unicode is not None:
         _check_text(site, found, (*_UNREADABLE, ".zst"), "plain, .gz or .bz2")
     total = sum(entry.size + 1 for entry in found)

@@ -195,7 +195,7 @@ class SparkContext:
         with api.at(self.runner.node_directory):
             literal = _paths.look_up(_paths.locate(path))
             entries: dict[str, _paths.Entry] = {}
-            for entry in [literal] if literal else _paths.match(path):
+            for entry in [literal] if literal else _paths.without_credentials(path):
                 if entry.is_directory and not recursive:
                     raise ValueError(f"{entry.location} is a directory: pass recursive=True to send it")
                 if (other := entries.setdefault(os.path.basename(entry.location.path), entry)) != entry:

@@ -46,16 +46,18 @@ func ParsePattern(text string, syntax parallel.Syntax) (Pattern, error) {
 
 // Rules describes the files of a run.
 type Rules struct {
-	Dir      string // the caller's working directory
-	Args     Mode
-	Base     []string // sent with every command; paths, patterns, and paths in the shared tree
-	Script   string   // a file among them that becomes executable
-	Sharer   Sharer   // if nil, each command gets its own copy of them
-	Fetch    Fetch    // if nil, URLs among them are refused
-	Transfer []Pattern
-	Returns  []Pattern
-	DryRun   bool // nothing is sent
-	Identify bool // compute the commands' identities, which hashes every file
+	Dir  string // the caller's working directory
+	Args Mode
+	Base []string // sent with every command; paths, patterns, and paths in the shared tree
+	// Arguments are files that every command gets too, except for credentials.
+	Arguments []string
+	Script    string // a file among them that becomes executable
+	Sharer    Sharer // if nil, each command gets its own copy of them
+	Fetch     Fetch  // if nil, URLs among them are refused
+	Transfer  []Pattern
+	Returns   []Pattern
+	DryRun    bool // nothing is sent
+	Identify  bool // compute the commands' identities, which hashes every file
 	// ImageDigest, if set, is part of those identities.
 	ImageDigest string
 	// Implied are directories below Dir that every command gets, although the user has not asked to send them. Unlike
@@ -92,7 +94,7 @@ type Layout struct {
 	// Logs are files that the node writes for the command. The task's directory has room for them, but they get no place.
 	Logs []Path
 
-	withheld []withheldMatch // of the patterns among Extra
+	withheld []withheldMatch // of the arguments, and of the patterns among Extra
 }
 
 // Layout resolves the files of a job.
@@ -104,15 +106,15 @@ func (r *Rules) Layout(j parallel.Job) (*Layout, error) {
 		if err != nil {
 			return nil, err
 		}
-		if send {
-			l.Job.Args[i] = r.remoteArg(arg)
-			l.Args = append(l.Args, Path{arg, l.Job.Args[i]})
+		if !send {
+			continue
+		}
+		if p := (Path{arg, r.remoteArg(arg)}); !r.withholdsArgument(l, p) {
+			l.Job.Args[i] = p.Remote
+			l.Args = append(l.Args, p)
 		}
 	}
-	var err error
-	if l.Extra, err = resolve(r.Transfer, &j, &l.Job); err == nil {
-		l.Extra, l.withheld, err = expand(l.Extra)
-	}
+	err := r.addTransfers(l, &j)
 	if err != nil {
 		return nil, fmt.Errorf("--transferfile: %w", err)
 	}
@@ -122,7 +124,27 @@ func (r *Rules) Layout(j parallel.Job) (*Layout, error) {
 	return l, nil
 }
 
-// Sends reports whether an argument is sent as a file.
+// addTransfers sets the Extra of a layout that has its arguments. The job has the caller's arguments.
+func (r *Rules) addTransfers(l *Layout, j *parallel.Job) error {
+	for _, pattern := range r.Transfer {
+		paths, err := resolve([]Pattern{pattern}, j, &l.Job)
+		if err != nil {
+			return err
+		}
+		if pattern.template.Uses() {
+			paths = slices.DeleteFunc(paths, func(p Path) bool { return r.withholdsArgument(l, p) })
+		}
+		paths, withheld, err := expand(paths)
+		if err != nil {
+			return err
+		}
+		l.Extra = append(l.Extra, paths...)
+		l.withheld = append(l.withheld, withheld...)
+	}
+	return nil
+}
+
+// Sends reports whether an argument is sent as a file, unless it is a credential.
 func (r *Rules) Sends(arg string) (bool, error) {
 	if r.Args == SendNone {
 		return false, nil

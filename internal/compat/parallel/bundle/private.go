@@ -2,6 +2,7 @@ package bundle
 
 import (
 	"os"
+	"slices"
 
 	"github.com/meshnode/meshnode/internal/core/data/credfile"
 	"github.com/meshnode/meshnode/internal/core/net/mesh/datadir"
@@ -9,7 +10,8 @@ import (
 	"github.com/meshnode/meshnode/protocol"
 )
 
-// A credential is sent only if the user names it. Neither its directory nor a pattern does that.
+// A credential is sent only if the user names it. Neither its directory nor a pattern does that. Nor does an argument,
+// which the shell may have made from a pattern.
 
 // withholds reports whether an entry that the user has not named stays behind, and tells the user. Name is its name
 // in the listing.
@@ -38,7 +40,46 @@ func reasonToWithhold(local string, info os.FileInfo) string {
 	return credfile.Reason(local, info)
 }
 
-// withheldMatch is a match of a pattern that stays behind.
+// reasonToWithholdArgument is like reasonToWithhold for an argument. It returns "" if Base names the same file.
+func (r *Rules) reasonToWithholdArgument(local string) string {
+	info, err := os.Stat(local)
+	if err != nil { // sending it reports the error
+		return ""
+	}
+	reason := reasonToWithhold(local, info)
+	isSame := func(named string) bool {
+		other, err := os.Stat(named)
+		return err == nil && os.SameFile(info, other)
+	}
+	if reason == "" || slices.ContainsFunc(r.Base, isSame) {
+		return ""
+	}
+	return reason
+}
+
+// withholdsArgument reports whether a path that comes from a command's arguments stays behind, and records that.
+func (r *Rules) withholdsArgument(l *Layout, p Path) bool {
+	reason := r.reasonToWithholdArgument(p.Local)
+	if reason != "" {
+		l.withheld = append(l.withheld, withheldMatch{p, reason})
+	}
+	return reason != ""
+}
+
+// baseWithArguments returns Base and those of Arguments that may be sent. It sets the others aside.
+func (r *Rules) baseWithArguments() (base []string, withheld []withheldMatch) {
+	base = slices.Clone(r.Base)
+	for _, local := range r.Arguments {
+		if reason := r.reasonToWithholdArgument(local); reason != "" {
+			withheld = append(withheld, withheldMatch{Path{local, local}, reason})
+		} else if !slices.Contains(base, local) {
+			base = append(base, local)
+		}
+	}
+	return base, withheld
+}
+
+// withheldMatch is a match of a pattern, or an argument, that stays behind.
 type withheldMatch struct {
 	Path
 	reason string

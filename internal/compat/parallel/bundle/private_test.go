@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/meshnode/meshnode/internal/compat/parallel"
 	"github.com/meshnode/meshnode/internal/core/data/bundlefile"
 )
 
@@ -33,6 +34,29 @@ func TestCredentialsAreSentOnlyIfNamed(t *testing.T) {
 		}
 		if !slices.Equal(sent, strings.Fields(c.sent)) || !slices.Equal(warned, strings.Fields(c.warned)) {
 			t.Errorf("%s: sent %q, and warned about %q", c.named, sent, warned)
+		}
+	}
+}
+
+func TestArgumentsDoNotNameCredentials(t *testing.T) {
+	top := enterProject(t, "project/credentials.json", "project/rows.json")
+	args := []string{"credentials.json", "rows.json"}
+	for named, want := range map[string]string{"f": "rows.json", "*.json": "rows.json", "./credentials.json": "credentials.json rows.json"} {
+		r := Rules{Dir: top + "/project", Base: []string{named}, Arguments: args}
+		if base, _ := r.baseWithArguments(); strings.Join(base[1:], " ") != want {
+			t.Errorf("with --file %s, every command gets %q", named, base)
+		}
+
+		l, err := r.Layout(parallel.Job{Args: args})
+		if err != nil {
+			t.Fatal(err)
+		}
+		var sent []string
+		for _, p := range l.Args {
+			sent = append(sent, p.Local)
+		}
+		if strings.Join(sent, " ") != want || len(sent)+len(l.withheld) != len(args) {
+			t.Errorf("with --file %s, one command gets %q, and not %v", named, sent, l.withheld)
 		}
 	}
 }

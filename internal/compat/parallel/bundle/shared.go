@@ -42,7 +42,9 @@ func HasMatches(name string) bool {
 // share lists the files that every command gets, and stores them as a file set if that is possible.
 func (b *Bundle) share(r *Rules) error {
 	stored := map[string]api.FileInfo{} // by their paths from the working directory
-	for _, local := range r.Base {
+	base, withheld := r.baseWithArguments()
+	b.withheld = withheld
+	for _, local := range base {
 		if location.IsRemote(local) {
 			if err := r.fetch(local, stored); err != nil {
 				return err

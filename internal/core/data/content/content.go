@@ -18,6 +18,7 @@ import (
 	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/base/lifetime"
 	"github.com/meshnode/meshnode/internal/base/stream"
+	"github.com/meshnode/meshnode/internal/core/data/credfile"
 	"github.com/meshnode/meshnode/internal/core/data/pins"
 	"github.com/meshnode/meshnode/internal/core/data/replica"
 	"github.com/meshnode/meshnode/internal/core/net/cluster"
@@ -72,11 +73,25 @@ func New(cfg Config) *Service {
 	return &Service{cfg.Cluster, cfg.Store, cfg.Replicas, cfg.Entries, cfg.Pending, cfg.Group, cfg.Logger, cfg.SpreadAbove}
 }
 
-// Add imports a local file or directory, replicates it, and pins it.
-func (s *Service) Add(ctx context.Context, path string, o api.PinOptions, progress api.Progress) (_ api.Added, err error) {
+// Add imports a local file or directory, replicates it, and pins it. If it has left out credentials, it returns both
+// what it has stored and api.ErrInput.
+func (s *Service) Add(ctx context.Context, path string, o api.PinOptions, progress api.Progress) (api.Added, error) {
 	if err := s.group.Err(); err != nil {
 		return api.Added{}, err
 	}
+	withheld, err := credfile.Below(ctx, path)
+	if err != nil {
+		return api.Added{}, err
+	}
+	added, err := s.add(ctx, path, credfile.Paths(withheld), o, progress)
+	if err == nil && len(withheld) > 0 {
+		err = cause.Reword(api.ErrInput, fmt.Sprintf("left out what every member could read: %s; the rest is stored as %s. "+
+			"To share such an entry, add it by its own name", credfile.List(withheld), added.CID))
+	}
+	return added, err
+}
+
+func (s *Service) add(ctx context.Context, path string, omit []string, o api.PinOptions, progress api.Progress) (_ api.Added, err error) {
 	pin, err := s.newPin(o)
 	if err != nil {
 		return api.Added{}, err
@@ -87,7 +102,7 @@ func (s *Service) Add(ctx context.Context, path string, o api.PinOptions, progre
 	u.Skipped = new(atomic.Bool)
 	var imported storage.Imported
 	if err = RefuseKeys(ctx, path); err == nil {
-		imported, err = u.Import(ctx, path, LocalSize(ctx, path), WithoutTotal(progress))
+		imported, err = u.Import(ctx, path, LocalSize(ctx, path), WithoutTotal(progress), omit...)
 	}
 	if errors.Is(err, syscall.EINVAL) { // the path is malformed
 		err = fmt.Errorf("%w: %w", api.ErrInput, err)

@@ -7,6 +7,8 @@ import (
 	"sync"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/core/data/dag"
+	"github.com/meshnode/meshnode/internal/core/data/unixfs"
 	"github.com/meshnode/meshnode/internal/core/net/mesh/datadir"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage"
@@ -16,10 +18,17 @@ import (
 // file that is too large does not fill the disk. It refuses a node's keys with api.ErrInput, because
 // every member could read them.
 func (s *Service) Import(ctx context.Context, hold *storage.Hold, path string, progress api.Progress) (storage.Imported, error) {
+	return s.ImportExcept(ctx, hold, path, progress, nil)
+}
+
+// ImportExcept is like Import, but leaves out some entries of a directory; see credfile.Below.
+func (s *Service) ImportExcept(
+	ctx context.Context, hold *storage.Hold, path string, progress api.Progress, omit []string,
+) (storage.Imported, error) {
 	if err := RefuseKeys(ctx, path); err != nil {
 		return storage.Imported{}, err
 	}
-	return s.importWhole(ctx, hold, path, WithoutTotal(progress))
+	return s.importWhole(ctx, hold, path, WithoutTotal(progress), omit)
 }
 
 // ImportInPlace is like Import, but leaves the content of large files where it is. See
@@ -50,11 +59,19 @@ func WithoutTotal(progress api.Progress) func(int64) {
 	return func(done int64) { progress(done, 0) }
 }
 
-// importWhole is like Import for a path that has been checked.
-func (s *Service) importWhole(ctx context.Context, hold *storage.Hold, path string, progress func(bytes int64)) (storage.Imported, error) {
+// importWhole is like ImportExcept for a path that has been checked.
+func (s *Service) importWhole(
+	ctx context.Context, hold *storage.Hold, path string, progress func(bytes int64), omit []string,
+) (storage.Imported, error) {
 	staged := s.stage(hold)
-	imported, err := storage.Import(ctx, staged, path, progress)
-	return imported, staged.rollBackOn(ctx, err)
+	imported, err := unixfs.Import(ctx, dag.AdderFor(staged), path, progress, omit...)
+	return storage.Imported(imported), staged.rollBackOn(ctx, err)
+}
+
+// importInOrder is like storage.ImportInOrder, but leaves out some entries of a directory.
+func importInOrder(ctx context.Context, p storage.Putter, path string, progress func(bytes int64), omit []string) (storage.Imported, error) {
+	imported, err := unixfs.ImportInOrder(ctx, dag.AdderFor(p), path, progress, omit...)
+	return storage.Imported(imported), err
 }
 
 // CheckImport fails with api.ErrInput if a local file is a node's key.

@@ -60,16 +60,16 @@ func (s *Service) NewUpload(copies int, spread bool) *Upload {
 func (u *Upload) Spread() bool { return u.spread }
 
 // Import stores a local file or directory of about the given size, which has passed CheckImport. It calls
-// Arrange, unless that has chosen to spread. Progress may be nil.
-func (u *Upload) Import(ctx context.Context, path string, size int64, progress func(bytes int64)) (storage.Imported, error) {
+// Arrange, unless that has chosen to spread. Progress may be nil. For omit, see ImportExcept.
+func (u *Upload) Import(ctx context.Context, path string, size int64, progress func(bytes int64), omit ...string) (storage.Imported, error) {
 	if !u.spread {
 		refusal := u.Arrange(ctx, size)
 		if refusal == nil && !u.spread {
-			return u.s.importWhole(ctx, u.hold, path, progress)
+			return u.s.importWhole(ctx, u.hold, path, progress, omit)
 		}
 		// The estimate takes the content to be new. If the mesh has it, storing it again takes no space.
 		if refusal != nil || !u.prefer {
-			imported, err := storage.ImportInOrder(ctx, &recognizer{replicas: u.s.replicas}, path, nil)
+			imported, err := importInOrder(ctx, &recognizer{replicas: u.s.replicas}, path, nil, omit)
 			switch {
 			case err == nil && !u.prefer && len(u.s.replicas.HoldersOf(ctx, imported.Root)) > 0:
 				u.spread = false
@@ -81,7 +81,7 @@ func (u *Upload) Import(ctx context.Context, path string, size int64, progress f
 		u.spread = true
 	}
 	w := u.newStream(ctx)
-	imported, err := storage.ImportInOrder(w.ctx, w, path, progress)
+	imported, err := importInOrder(w.ctx, w, path, progress, omit)
 	return imported, w.finish(err)
 }
 

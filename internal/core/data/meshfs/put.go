@@ -16,12 +16,10 @@ import (
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/base/fanout"
-	"github.com/meshnode/meshnode/internal/base/quantity"
 	"github.com/meshnode/meshnode/internal/core/data/content"
 	"github.com/meshnode/meshnode/internal/core/data/credfile"
 	"github.com/meshnode/meshnode/internal/core/data/meshfs/namespace"
 	"github.com/meshnode/meshnode/internal/core/data/pins"
-	"github.com/meshnode/meshnode/internal/core/net/mesh/datadir"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage"
 )
@@ -58,25 +56,9 @@ func (t *Tree) Put(ctx context.Context, local, name string, o api.PutOptions, pr
 	return p.done, err
 }
 
-// maxNamedWithheld bounds the credentials that an error names.
-const maxNamedWithheld = 20
-
-// Withheld describes an entry of a local directory that a put leaves out, or returns "". A node's key is not among
-// those, because it fails the whole put.
-func Withheld(local string) string {
-	info, err := os.Lstat(local)
-	if err != nil || info.Mode().Type() == fs.ModeSymlink || datadir.IsKey(local) { // a link is stored without content
-		return ""
-	}
-	if reason := credfile.Reason(local, info); reason != "" {
-		return local + " " + reason
-	}
-	return ""
-}
-
-// WithheldError returns the api.ErrInput of a put that has left out entries, given their descriptions from Withheld.
-func WithheldError(entries ...string) error {
-	return cause.Reword(api.ErrInput, "left out what every member could read: "+quantity.JoinUpTo(entries, ", ", maxNamedWithheld)+
+// WithheldError returns the api.ErrInput of a put that has left out entries.
+func WithheldError(entries ...credfile.Withheld) error {
+	return cause.Reword(api.ErrInput, "left out what every member could read: "+credfile.List(entries)+
 		"; the rest is stored. To share such an entry, put it by its own name")
 }
 
@@ -86,7 +68,7 @@ type upload struct {
 	o        api.PutOptions
 	progress api.Progress
 	sources  []source
-	withheld []string        // see Withheld
+	withheld []credfile.Withheld
 	created  map[string]bool // directories that this upload made
 	total    int64           // bytes
 	imported int64           // bytes
@@ -143,11 +125,11 @@ func (p *upload) withholds(local string) bool {
 	if p.o.WithCredentials {
 		return false
 	}
-	description := Withheld(local)
-	if description != "" {
-		p.withheld = append(p.withheld, description)
+	withheld, isWithheld := credfile.Check(local)
+	if isWithheld {
+		p.withheld = append(p.withheld, withheld)
 	}
-	return description != ""
+	return isWithheld
 }
 
 // describe returns the entry that the local path at becomes.

@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -31,14 +32,15 @@ type Imported struct {
 	LinksLeft int
 }
 
-// Import stores the file or directory at path. See storage.Import for details.
-func Import(ctx context.Context, p dag.Adder, path string, report func(bytes int64)) (Imported, error) {
-	return (&importer{put: p, report: report}).run(ctx, path)
+// Import stores the file or directory at path. See storage.Import for details. It leaves out the entries in omit, whose
+// paths are as filepath.Join makes them from path.
+func Import(ctx context.Context, p dag.Adder, path string, report func(bytes int64), omit ...string) (Imported, error) {
+	return (&importer{put: p, report: report, omit: omit}).run(ctx, path)
 }
 
 // ImportInOrder is like Import, but stores the leaves one at a time, in the order of the layout.
-func ImportInOrder(ctx context.Context, p dag.Adder, path string, report func(bytes int64)) (Imported, error) {
-	return (&importer{put: p, report: report, workers: 1}).run(ctx, path)
+func ImportInOrder(ctx context.Context, p dag.Adder, path string, report func(bytes int64), omit ...string) (Imported, error) {
+	return (&importer{put: p, report: report, omit: omit, workers: 1}).run(ctx, path)
 }
 
 func (im *importer) run(ctx context.Context, path string) (Imported, error) {
@@ -69,7 +71,8 @@ func (im *importer) run(ctx context.Context, path string) (Imported, error) {
 type importer struct {
 	put     dag.Adder
 	refer   Referrer // nil unless the import is in place
-	workers int      // 0 means one for each core
+	omit    []string
+	workers int // 0 means one for each core
 	group   *errgroup.Group
 	files   int // used only by the scanning goroutine
 	left    int // symbolic links that point outside the root; likewise
@@ -137,6 +140,9 @@ func (im *importer) scanDirectory(ctx context.Context, e *entry, path string, de
 	}
 	for _, d := range children {
 		below := filepath.Join(path, d.Name())
+		if slices.Contains(im.omit, below) {
+			continue
+		}
 		if !validName(d.Name()) {
 			return fmt.Errorf("importing %q: a name has at most 255 bytes; rename it", below)
 		}

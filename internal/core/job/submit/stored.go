@@ -5,12 +5,14 @@ import (
 	"context"
 	"errors"
 	"os"
+	"path/filepath"
 	"slices"
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/core/data/content"
+	"github.com/meshnode/meshnode/internal/core/data/credfile"
 	"github.com/meshnode/meshnode/internal/core/data/replica"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/scheduler"
@@ -67,16 +69,20 @@ func (b *builder) isData(name string) bool {
 
 // importInput imports a local input.
 func (b *builder) importInput(ctx context.Context, name string) (imported storage.Imported, err error) {
+	omit, err := b.unreadCredentials(ctx, name)
+	if err != nil {
+		return imported, err
+	}
 	spread := b.upload.Spread() && b.isData(name)
 	switch {
-	case b.early && readsInPlace(b.spec, name):
+	case b.early && len(omit) == 0 && readsInPlace(b.spec, name):
 		imported, err = b.Content.ImportInPlace(ctx, b.hold, name, b.progress)
 	case spread:
 		if err = content.RefuseKeys(ctx, name); err == nil {
-			imported, err = b.upload.Import(ctx, name, 0, content.WithoutTotal(b.progress))
+			imported, err = b.upload.Import(ctx, name, 0, content.WithoutTotal(b.progress), omit...)
 		}
 	default:
-		imported, err = b.Content.Import(ctx, b.hold, name, b.progress)
+		imported, err = b.Content.ImportExcept(ctx, b.hold, name, b.progress, omit)
 	}
 	if b.noRoom != nil && errors.Is(err, storage.ErrFull) { // it has the amounts
 		return imported, b.noRoom
@@ -88,6 +94,38 @@ func (b *builder) importInput(ctx context.Context, name string) (imported storag
 		err = b.keepBlock(ctx, imported.Root)
 	}
 	return imported, err
+}
+
+// unreadCredentials returns the credentials below a local input, which must not be stored. It fails with api.ErrInput if
+// the job would read any of them.
+func (b *builder) unreadCredentials(ctx context.Context, input string) ([]string, error) {
+	found, err := credfile.Below(ctx, input)
+	if err != nil || len(found) == 0 {
+		return nil, err
+	}
+	skipsHidden := skipsHiddenIn(b.spec, input)
+	read := slices.DeleteFunc(slices.Clone(found), func(w credfile.Withheld) bool {
+		below, err := filepath.Rel(input, w.Path)
+		return err == nil && skipsHidden && storage.IsHidden(filepath.ToSlash(below))
+	})
+	return credfile.Paths(found), credfile.RefuseInputs(read)
+}
+
+// skipsHiddenIn reports whether an input is read only by stages that skip hidden files.
+func skipsHiddenIn(spec *api.JobSpec, input string) bool {
+	readers, skippers := 0, 0
+	for _, list := range append(spec.AllInputs(), &spec.Content, &spec.Data) {
+		if !slices.Contains(*list, input) {
+			continue
+		}
+		readers++
+		for i := range spec.Stages {
+			if stage := &spec.Stages[i]; list == &stage.Inputs && stage.SkipHidden {
+				skippers++
+			}
+		}
+	}
+	return readers > 0 && readers == skippers
 }
 
 func (b *builder) keepBlock(ctx context.Context, c protocol.CID) error {

@@ -43,7 +43,7 @@ _GZIP = 16 + zlib.MAX_WBITS
 def read(spark: Session, kind: str, patterns: list[str], schema: Any, options: Mapping[str, str]) -> Query:
     """Lists files, and settles their schema. That takes a job for JSON, and for CSV with inferSchema."""
     with Query(spark, "").engine.errors():
-        found = [(root, entry) for p in patterns for root in _paths.match(p) for entry in _paths.files([root])]
+        found = [(root, entry) for p in patterns for root in _paths.match_input(p) for entry in _paths.files([root])]
     names = [str(entry.location) if entry.location.shared else entry.location.path for _, entry in found if entry.size]
     shapes = None if schema is None else _schemas.parse(schema)
     if not names:
