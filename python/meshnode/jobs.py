@@ -148,7 +148,7 @@ class Job:
 
     def items(self) -> list[Any]:
         """Returns the submitted items."""
-        decoder, items = records.Decoder(), []
+        decoder, items = self._attempts[0].new_decoder(), []
         for record in map(records.parse, self._attempts[0].record()):
             if "define" in record:
                 decoder.define(record)
@@ -195,9 +195,9 @@ class Job:
                 raise MeshError("the job uses secrets of another node: retry it there, or pass secrets")
             options = {**last.header["options"], **options}
             header = {**last.header, "retry": last.number + 1, "continues": last.id, "indexes": failed}
-            self._attempts.append(
-                _start(function, submission.reuse(self._attempts[0].record(), failed), options, header)
-            )
+            first = self._attempts[0]
+            items = submission.reuse(first.record(), first.new_decoder(), failed)
+            self._attempts.append(_start(function, items, options, header))
         return self
 
     def _completed(
@@ -278,7 +278,8 @@ def _start(
 ) -> Attempt:
     checked = submission.Options.check(**options)
     header = {**header, "options": checked.keywords()}
-    return Attempt(*submission.submit(function, items, checked, lookup.title(header["name"], header["retry"]), header))
+    job, sent = submission.submit(function, items, checked, lookup.title(header["name"], header["retry"]), header)
+    return Attempt(job, sent, items.key)
 
 
 def _submitted_here(attempt: Attempt) -> bool:

@@ -169,6 +169,62 @@ class TestSandboxed(InheritanceTest):
         stored = (path for path in self.root.glob("*/.meshnode/**/*") if path.is_file())
         self.assertEqual([path for path in stored if TOKEN.encode() in path.read_bytes()], [])
 
+    def test_only_the_owner_and_the_workers_load_the_classes_of_a_job(self) -> None:
+        source = """
+            KEY = os.environ["API_TOKEN"]
+            class Client:
+                def length(self):
+                    return len(KEY)
+            meshnode.submit(lambda item: type(item)(), [Client()], name="clients").results()
+        """
+        self.expect(self.run_program(source, API_TOKEN=TOKEN), [])
+        collect = """
+            job = meshnode.attach("laptop/clients")
+            for get in job.items, job.results:
+                try:
+                    print(get()[0].length())
+                except meshnode.MeshError as e:
+                    print("Client is encrypted for other nodes: define it in this program" in str(e))
+        """
+        self.expect(self.run_program(collect), [str(len(TOKEN))] * 2)
+
+        with contextlib.ExitStack() as stack:
+            home = self.root / "colleague"
+            token = subprocess.check_output([machines.BINARY, "--dir", self.laptop / ".meshnode", "invite"], text=True)
+            machines.join(stack, home, ["--join", token.strip()])
+            node = str(home / ".meshnode")
+            self.expect(self.run_program(collect, MESHNODE_DIR=node), ["True"] * 2)
+            own = "class Client:\n    length = lambda self: 0\n" + textwrap.dedent(collect)
+            self.expect(self.run_program(own, MESHNODE_DIR=node), ["0"] * 2)
+
+    def test_startup_variables_are_sealed(self) -> None:
+        source = """
+            job = meshnode.submit(lambda _: (__import__("time").timezone, "_MESHNODE_STARTUP" in dict(os.environ)), [0])
+            print(*job.results())
+        """
+        self.expect(self.run_program(source, TZ="<MADEUPZONE>-3"), ["(-10800, False)"])
+        stored = (path for path in self.root.glob("*/.meshnode/**/*") if path.is_file())
+        self.assertEqual([path for path in stored if b"MADEUPZONE" in path.read_bytes()], [])
+
+    def test_a_credential_in_a_module_is_withheld(self) -> None:
+        source = f"""
+            import own
+            own.SORT_KEY, own.API_KEY = "timestamp", {TOKEN!r}
+            with meshnode.Pool(1) as pool:
+                print(*pool.apply(lambda: (own.SORT_KEY, own.API_KEY)))
+        """
+        got = self.run_program(source, "SORT_KEY = API_KEY = None")
+        self.expect(got, ["timestamp None"], "own.API_KEY is withheld as a credential")
+
+    def test_a_number_and_a_word_reach_a_pool(self) -> None:
+        source = """
+            def read(name):
+                return os.environ[name]
+            with meshnode.Pool(1) as pool:
+                print(*pool.map(read, ["RATE", "MODE"]))
+        """
+        self.expect(self.run_program(source, RATE="5", MODE="fast"), ["5 fast"])
+
     def test_only_the_variables_that_the_work_asks_for_travel(self) -> None:
         source = """
             def names(_=None):

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import base64
 import contextlib
 import io
 import os
@@ -20,7 +21,7 @@ from meshnode import jobs
 from meshnode._client import api, release
 from meshnode._files import file_return
 from meshnode._files.file_receiver import Receiver
-from meshnode._jobs import progress, records, submission, written
+from meshnode._jobs import cipher, progress, records, submission, written
 from meshnode.errors import MeshError, NotRunningError
 
 
@@ -37,8 +38,50 @@ class TestRecords(unittest.TestCase):
                 self.assertEqual("value" in record, any(value is other for other in plain))
                 self.assertEqual(ascii(records.Decoder().value(record)), ascii(value))
 
+    def test_only_pickles_with_code_are_encrypted(self) -> None:
+        key, word = cipher.new_key(), "made-up word"
+        for value in (word, type(None), len), {Path(word)}:
+            self.assertEqual(records.Decoder().value(records.Encoder(key).fields(value)), value)
+
+        record = {"item": 7, **records.Encoder(key).fields([lambda: word])}
+        self.assertNotIn(word.encode(), base64.b64decode(record["pickle"]))
+        with self.assertRaisesRegex(records.SealedError, "item 7 has code"):
+            records.Decoder().value(record)
+        other = cipher.new_key()
+        adopted = records.Encoder(other).adopt(records.line(record)[:-1], records.Decoder(lambda: key))
+        self.assertEqual(records.Decoder(lambda: other).value(records.parse(adopted))[0](), word)
+
     def test_lines_span_pieces(self) -> None:
         self.assertEqual(list(api.lines([b"a", b"b\n\nc", b"", b"\nd"])), [b"ab", b"", b"c", b"d"])
+
+
+class TestCipher(unittest.TestCase):
+    def test_a_program_is_read_at_any_offset(self) -> None:
+        content = bytes(200_000)
+        with tempfile.TemporaryFile() as file:
+            file.write(content)
+            key = cipher.encrypt(file)
+            file.flush()
+            stream = cipher.read(file.fileno(), None, 0, len(content))
+            for start, end in (0, 0), (1, 5), (65_535, 65_537), (70_000, 200_000):
+                self.assertEqual(cipher.read(file.fileno(), key, start, end), content[start:end])
+        pieces = [stream[at : at + 16] for at in range(0, len(stream), 16)]
+        self.assertEqual(len(set(pieces)), len(pieces), "the key stream repeats")
+
+    def test_pickles_share_no_key_stream(self) -> None:
+        key = cipher.new_key()
+        short, long = cipher.seal(key, bytes(100)), cipher.seal(key, bytes(101))
+        self.assertEqual(short, cipher.seal(key, bytes(100)))
+        self.assertNotIn(short[-100:-84], long)
+
+    def test_another_key_or_any_change_is_refused(self) -> None:
+        key = cipher.new_key()
+        sealed = cipher.seal(key, b"pickle")
+        self.assertEqual(cipher.unseal(key, sealed), b"pickle")
+        self.assertRaises(ValueError, cipher.unseal, cipher.new_key(), sealed)
+        for at in range(len(sealed)):
+            self.assertRaises(ValueError, cipher.unseal, key, sealed[:at])
+            self.assertRaises(ValueError, cipher.unseal, key, sealed[:at] + bytes([sealed[at] ^ 1]) + sealed[at + 1 :])
 
 
 class TestSlowNode(unittest.TestCase):

@@ -65,6 +65,7 @@ func handleJobs(mux *http.ServeMux, n *node.Node) {
 		return n.Follow(ctx, q.Job, q.Name, each)
 	})
 	route.Record.Handle(mux, func(ctx context.Context, job protocol.CID, w io.Writer) error { return record(ctx, n, job, w) })
+	route.RecordKey.Handle(mux, n.Secrets().RecordKey)
 	route.Runs.Handle(mux, func(ctx context.Context, job protocol.CID, each func(api.JobRun) error) (route.None, error) {
 		all, err := n.Runs(ctx, job)
 		for i := 0; i < len(all) && err == nil; i++ {

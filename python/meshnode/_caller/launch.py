@@ -36,8 +36,8 @@ GPU_VARIABLES = ("CUDA_VISIBLE_DEVICES", "CUDA_DEVICE_ORDER", "ROCR_VISIBLE_DEVI
 # These mean the same on every machine.
 _PORTABLE = ("TZ", "PYTHONHASHSEED", "PYTHONUTF8", "PYTHONDEVMODE", "PYTHONINTMAXSTRDIGITS", *THREAD_LIMITS)
 
-# Python, the dynamic linker and the C library read these, which apply to the caller's machine only. Every node
-# gets the command, and a job stores it, so a prefix such as LANG is not enough: it would include LANGCHAIN_API_KEY.
+# Python, the dynamic linker and the C library read these, which apply to the caller's machine only. Every worker
+# gets them, so a prefix such as LANG is not enough: it would include LANGCHAIN_API_KEY.
 _LOCAL = re.compile(
     r"PYTHON[A-Z]+|PYTHON_(COLORS|CPU_COUNT|FROZEN_MODULES|GIL|JIT|PERF_JIT_SUPPORT|TLBC)"
     r"|LD_(AUDIT|BIND_NOW|DEBUG|LIBRARY_PATH|PRELOAD)|DYLD_(\w+_PATH|INSERT_LIBRARIES)|LANG|LANGUAGE"
@@ -46,6 +46,9 @@ _LOCAL = re.compile(
     re.ASCII,
 )
 _NEVER = ("PYTHONINSPECT", "PYTHONSTARTUP")
+
+# In a job, this sealed variable has the commands that set the startup variables.
+_STARTUP = "_MESHNODE_STARTUP"
 
 
 # Runs the program's interpreter on a node that has none, if the node's own program can provide it and it starts.
@@ -74,19 +77,36 @@ def command(overrides: Mapping[str, str], python: Offer | None = None, alone: Ar
 
     python offers this interpreter to the workers. alone has its files, unless the offer does.
     """
-    portable = {name: os.environ[name] for name in _PORTABLE if name in os.environ}
-    if "OMP_NUM_THREADS" in portable:  # a default for a library's own variable would override it
+    return _command(_startup(), overrides, python, alone)
+
+
+def stored_command(overrides: Mapping[str, str], python: Offer | None) -> tuple[str, dict[str, str]]:
+    """Is like command for a job, whose command every member can read. It also returns a variable to seal."""
+    startup = _startup()
+    command = _command([f'eval "${_STARTUP}"', f"unset {_STARTUP}"], overrides, python, None)
+    return command, {_STARTUP: "\n".join(startup)} if startup else {}
+
+
+def _startup() -> list[str]:
+    """Returns the commands that set this program's startup variables."""
+    lines = _exports({name: os.environ[name] for name in _PORTABLE if name in os.environ})
+    if local := _exports(_local_environment()):
+        executable = machine.executable() or "python3"
+        same = f'[ -x {shlex.quote(executable)} ] && [ "$(uname -n)" = {shlex.quote(os.uname().nodename)} ]'
+        lines += [f'if [ -z "$MESHNODE_SANDBOX" ] && {same}; then', *local, "fi"]
+    return lines
+
+
+def _command(startup: list[str], overrides: Mapping[str, str], python: Offer | None, alone: Archive | None) -> str:
+    if "OMP_NUM_THREADS" in os.environ:  # a default for a library's own variable would override it
         lines = ["unset " + " ".join(THREAD_LIMITS)]
     else:
         lines = [f'export {name}="${{{name}:-1}}"' for name in THREAD_LIMITS]
-    lines += _exports({**portable, **overrides})
+    lines += startup
+    lines += _exports(overrides)
     if python is not None:
         lines += _exports({interpreters.VARIABLE: python.encode()})
-    executable = machine.executable() or "python3"
-    if local := _exports(_local_environment()):
-        same = f'[ -x {shlex.quote(executable)} ] && [ "$(uname -n)" = {shlex.quote(os.uname().nodename)} ]'
-        lines += [f'if [ -z "$MESHNODE_SANDBOX" ] && {same}; then', *local, "fi"]
-    lines += _prefer(executable)
+    lines += _prefer(machine.executable() or "python3")
     arguments = shlex.join([*machine.interpreter_options(), "worker.pyz", VERSION])
     lines.append(f'command -v "$own" >/dev/null 2>&1 && exec "$own" {arguments}')
     # pyenv has a command for each installed version, which fails unless that version is selected.

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import base64
 import contextlib
+import functools
 import itertools
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any
@@ -27,11 +28,13 @@ class RemoteTraceback(Exception):
 class Attempt:
     """One job of the mesh, and the outcomes of its items that have been collected.
 
-    sent has the versions of the files that its tasks got, which only the submitting program knows.
+    sent has the versions of the files that its tasks got, which only the submitting program knows. That
+    program also has the key of the job's code, which any other gets from its node.
     """
 
-    def __init__(self, job: str, sent: Mapping[str, Stamp | None] = {}) -> None:
+    def __init__(self, job: str, sent: Mapping[str, Stamp | None] = {}, key: bytes | None = None) -> None:
         self.id = job
+        self._key = functools.cache(lambda: key or fetch_key(job))
         self._sent = sent
         with contextlib.closing(self.record()) as lines:
             first = next(lines, b"")
@@ -42,8 +45,12 @@ class Attempt:
         self.indexes: Sequence[int] = self.header["indexes"] if self.number else range(self.header["count"])
         self.outcomes: dict[int, Record] = {}  # in the order of their arrival
         self.is_cut_short = False  # whether the job has ended before some of its items
-        self._decoder = records.Decoder()
+        self._decoder = self.new_decoder()
         self._tasks: set[int] = set()  # those that have been collected
+
+    def new_decoder(self) -> records.Decoder:
+        """Returns a decoder for the job's record, or for its results."""
+        return records.Decoder(self._key)
 
     def record(self) -> Any:
         """Returns a generator of the lines of the job's record."""
@@ -97,6 +104,8 @@ class Attempt:
     def value(self, index: int) -> Any:
         try:
             return self._decoder.value(self.outcomes[index])
+        except MeshError as e:
+            raise MeshError(f"the result of item {index} cannot be unpickled here: {e}") from e
         except Exception as e:
             raise MeshError(
                 f"the result of item {index} cannot be unpickled here ({type(e).__name__}: {e}): "
@@ -148,3 +157,13 @@ class Attempt:
         outcome = {"error": f"the item has no result, because {why}"}
         self.is_cut_short = True
         self.outcomes.update(dict.fromkeys(missing, outcome))
+
+
+def fetch_key(job: str) -> bytes | None:
+    """Returns the key of the code in a job's record and results, or None if this node may not have it."""
+    try:
+        return bytes.fromhex(api.call(f"/v1/jobs/{job}/record-key"))
+    except api.NodeError as e:
+        if e.code == "no_access":
+            return None
+        raise

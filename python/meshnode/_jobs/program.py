@@ -55,7 +55,11 @@ class Shipped(NamedTuple):
     content: list[str]
     names: list[str]  # of the distributions and modules that were sent
     labels: tuple[str, ...]  # of the platform for which packages were built
-    sealed: tuple[str, ...] = ()  # variables that the job must seal, as NAME=VALUE
+    sealed: Mapping[str, str]  # the variables that the job must seal
+
+    def sealed_env(self, more: Mapping[str, str] = {}) -> list[str]:
+        """Returns those variables and some more, as NAME=VALUE."""
+        return [f"{name}={value}" for name, value in {**self.sealed, **more}.items()]
 
     def restrict(self, require: Mapping[str, Any]) -> Mapping[str, Any]:
         """Returns a job's requirement without the nodes that cannot use the packages."""
@@ -71,7 +75,7 @@ class _Setup(NamedTuple):
     left_out: dict[str, str]
     main: dict[str, Any]
     argv: list[str]
-    sealed: tuple[str, ...] = ()  # the names of those variables
+    sealed: tuple[str, ...] = ()  # the names of the sealed variables
     withheld: Mapping[str, str] = {}  # the kinds of the program's other variables
     on_request: Mapping[str, str] = {}  # the values of those that a task may look up
 
@@ -138,11 +142,9 @@ def ship(
     setup = _Setup(packed.data, captured, own, left_out, modules.describe_main(), sys.argv, tuple(sealed))
     setup = setup._replace(withheld=withheld, on_request=passed.foresee(withheld))
     shipment = _assemble(setup, build, answers, entry, directory, env, variables, [*names, *own])
-    key = cipher.new_key()
     with open(shipment.files[0], "r+b") as file:
-        cipher.encrypt(file, key)
-    sealed[cipher.VARIABLE] = key.hex()
-    return shipment._replace(sealed=tuple(f"{name}={value}" for name, value in sealed.items()))
+        sealed[cipher.PROGRAM_KEY] = cipher.encrypt(file).hex()
+    return shipment._replace(sealed={**sealed, **shipment.sealed})
 
 
 def ship_plain(
@@ -198,11 +200,11 @@ def _assemble(
     with open(worker_file(), "rb") as source, open(paths[1], "wb") as target:
         target.write(source.read())
     python = archives.store_interpreter(build) if env == package_source.CALLER else None
-    start = launch.command({**variables, "MESHNODE_ENTRY": entry}, python)
+    start, sealed = launch.stored_command({**variables, "MESHNODE_ENTRY": entry}, python)
     # The answers are listed as content too, because only a job with content can reach its nodes.
     content = [paths[0], *captured.content, *(archive.cid for archive in (python.archives() if python else ()))]
     command = _COMMAND.format(launch=start, version=interpreters.VERSION)
-    return Shipped(command, paths, captured.files.file_set, content, names, build.required_labels())
+    return Shipped(command, paths, captured.files.file_set, content, names, build.required_labels(), sealed)
 
 
 def _write(path: str, answers: dict[tuple[str, Any], Any]) -> None:
@@ -224,7 +226,7 @@ class Loaded:
         self._give_up = give_up
         self._home = os.getcwd()
         self._descriptor = os.open(ANSWERS, os.O_RDONLY)
-        self._key = cipher.take_key()
+        self._key = cipher.take_key(cipher.PROGRAM_KEY)
         end = os.fstat(self._descriptor).st_size - NUMBER.size
         (start,) = NUMBER.unpack(cipher.read(self._descriptor, self._key, end, end + NUMBER.size))
         self._index: dict[tuple[str, Any], tuple[int, int]] = self._read(start, end)

@@ -3,6 +3,9 @@
 A value that JSON represents exactly is written as JSON, so that any tool can read it. Any other is
 pickled. A pickle names the classes and functions of the main module, and a separate line defines
 each of them for a reader whose main module lacks it.
+
+Code that is pickled by value includes the globals that it uses, and those may hold anything that the program has read.
+In a job, a pickle with such code is therefore encrypted (see cipher). That covers every definition.
 """
 
 from __future__ import annotations
@@ -16,10 +19,13 @@ import math
 import pickle
 import re
 import reprlib
-from typing import Any
+import types
+from typing import Any, Callable
 
 from .._pickling.fingerprints import Limited
 from .._pickling.unpickling import MAIN
+from ..errors import MeshError
+from . import cipher
 
 Record = dict[str, Any]
 
@@ -29,12 +35,18 @@ _MAX_PLAIN_PARTS = 1000
 # The largest definition. That of a class includes the globals that its methods use.
 _MAX_DEFINITION = 1 << 20
 
+_SEALED_FIELD = b'"pickle":"' + base64.b64encode(cipher.MARK)
+
 _ITEM = re.compile(rb'\{"item":(\d+),"(\w+)"')
 _encode = json.JSONEncoder(ensure_ascii=False, separators=(",", ":")).encode
 
 _summary = reprlib.Repr()
 _summary.maxstring = _summary.maxother = 200
 _summary.maxlist = _summary.maxtuple = _summary.maxdict = _summary.maxset = 20
+
+
+class SealedError(MeshError):
+    """This program cannot get the key of an encrypted pickle."""
 
 
 def line(record: Record) -> bytes:
@@ -60,9 +72,10 @@ def summary(value: Any) -> str:
 
 
 class Encoder:
-    """Encodes the values of one stream."""
+    """Encodes the values of one stream. Without a key, it encrypts nothing."""
 
-    def __init__(self) -> None:
+    def __init__(self, key: bytes | None = None) -> None:
+        self._key = key
         self.used: dict[str, Any] = {}  # the objects of the main module that the pickles name
         self._definitions: list[bytes] = []
 
@@ -89,39 +102,66 @@ class Encoder:
         file = io.BytesIO()
         pickler = _pickler_class()(file, pickle.HIGHEST_PROTOCOL)
         pickler.named = {}
+        pickler.has_code = False
         pickler.dump(value)
         for name, obj in pickler.named.items():
             if name not in self.used:
                 self.used[name] = obj
                 with contextlib.suppress(Exception):  # a reader then needs its own definition
                     cloudpickle.dump(obj, definition := Limited(_MAX_DEFINITION))
-                    text = base64.b64encode(definition.getvalue()).decode()
+                    text = base64.b64encode(self._seal(definition.getvalue())).decode()
                     self._definitions.append(line({"define": name, "pickle": text}))
-        return file.getvalue()
+        return self._seal(file.getvalue()) if pickler.has_code else file.getvalue()
+
+    def _seal(self, data: bytes) -> bytes:
+        return data if self._key is None else cipher.seal(self._key, data)
+
+    def adopt(self, data: bytes, decoder: Decoder) -> bytes:
+        """Returns a line of another stream for this one. The argument lacks its newline."""
+        record = parse(data) if _SEALED_FIELD in data else {}
+        if not base64.b64decode(record.get("pickle", "")).startswith(cipher.MARK):
+            return data + b"\n"
+        return line({**record, "pickle": base64.b64encode(self._seal(decoder.pickled(record))).decode()})
 
 
 class Decoder:
-    """Decodes the values of one stream."""
+    """Decodes the values of one stream. It calls key only for an encrypted pickle that it needs."""
 
-    def __init__(self) -> None:
-        self._pickles: dict[str, str] = {}
+    def __init__(self, key: Callable[[], bytes | None] = lambda: None) -> None:
+        self._key = key
+        self._definitions: dict[str, Record] = {}
         self._loaded: dict[str, Any] = {}
 
     def define(self, record: Record) -> None:
-        self._pickles.setdefault(record["define"], record["pickle"])
+        self._definitions.setdefault(record["define"], record)
+
+    def pickled(self, record: Record) -> bytes:
+        """Returns the plain pickle of a record that has one."""
+        data = base64.b64decode(record["pickle"])
+        if not data.startswith(cipher.MARK):
+            return data
+        key = self._key()
+        if key is not None:
+            return cipher.unseal(key, data)
+        remedy = "use a machine of the job's owner, or one of its workers"
+        if "define" in record:
+            raise SealedError(
+                f"{record['define']} is encrypted for other nodes: define it in this program, or {remedy}"
+            )
+        raise SealedError(f"item {record.get('item')} has code that is encrypted for other nodes: {remedy}")
 
     def value(self, record: Record) -> Any:
         if "pickle" not in record:
             return record["value"]
-        unpickler = _Unpickler(io.BytesIO(base64.b64decode(record["pickle"])))
+        unpickler = _Unpickler(io.BytesIO(self.pickled(record)))
         unpickler.decoder = self
         return unpickler.load()
 
     def definition(self, name: str) -> Any:
         if name not in self._loaded:
-            if name not in self._pickles:
+            if name not in self._definitions:
                 raise AttributeError(f"the main module does not define {name}")
-            self._loaded[name] = pickle.loads(base64.b64decode(self._pickles[name]))
+            self._loaded[name] = pickle.loads(self.pickled(self._definitions[name]))
         return self._loaded[name]
 
 
@@ -145,12 +185,17 @@ def _pickler_class() -> Any:
 
     class Pickler(cloudpickle.Pickler):  # type: ignore[misc]
         named: dict[str, Any]
+        has_code: bool  # whether it has pickled a class or a function by value
 
         def reducer_override(self, obj: Any) -> Any:
             if issubclass(type(obj), values.CODE_TYPES) and (name := values.name_in_main(obj)):
                 self.named[name] = obj
                 return NotImplemented
-            return super().reducer_override(obj)
+            reduced = super().reducer_override(obj)
+            is_code = issubclass(type(obj), (type, types.FunctionType)) and obj.__module__ != "builtins"
+            if is_code and reduced is not NotImplemented:
+                self.has_code = True
+            return reduced
 
     return Pickler
 

@@ -5,7 +5,6 @@ The node redacts a task's log in the same way; see the Go package internal/core/
 
 from __future__ import annotations
 
-import base64
 import io
 import json
 import os
@@ -67,11 +66,11 @@ class Secrets:
     def of_task(cls) -> Secrets:
         return cls(os.environ.get(name, "") for name in os.environ.get(NAMES, "").split(",") if name)
 
-    def are_in(self, fields: records.Record) -> bool:
+    def are_in(self, fields: records.Record, decoder: records.Decoder) -> bool:
         """Reports whether an encoded result contains a secret. The node cannot see into its pickle."""
         if not self._guarded:
             return False
-        data = base64.b64decode(fields["pickle"]) if "pickle" in fields else records.line(fields)
+        data = decoder.pickled(fields) if "pickle" in fields else records.line(fields)
         return any(value in data for value in self._guarded)
 
     def text(self, text: str) -> str:

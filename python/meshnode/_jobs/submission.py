@@ -6,6 +6,7 @@ line, the definitions that the items need, and a line for each item (see records
 
 from __future__ import annotations
 
+import contextlib
 import inspect
 import itertools
 import numbers
@@ -23,7 +24,7 @@ from .._files.file_watch import Stamp
 from .._packages import modules, package_source
 from .._system.output import first_few, report
 from ..errors import MeshError
-from . import program, records, redaction, task
+from . import cipher, program, records, redaction, task
 
 # The version of the header.
 FORMAT = 1
@@ -113,11 +114,13 @@ class Input(NamedTuple):
 
     lines: Iterable[bytes]  # of items and definitions, each with its newline
     used: dict[str, Any]  # the objects of the main module that they name; complete once lines is exhausted
+    key: bytes  # of the code in the job's items and results
 
 
 def encode(items: Iterable[Any]) -> Input:
     """Returns the input of a new job."""
-    encoder = records.Encoder()
+    key = cipher.new_key()
+    encoder = records.Encoder(key)
 
     def lines() -> Iterator[bytes]:
         for index, item in enumerate(items):
@@ -128,7 +131,7 @@ def encode(items: Iterable[Any]) -> Input:
             yield encoder.definitions()
             yield records.line({"item": index, **fields})
 
-    return Input(lines(), encoder.used)
+    return Input(lines(), encoder.used, key)
 
 
 def check_function(function: object) -> None:
@@ -211,7 +214,7 @@ def submit(
             "items": count,
             "require": shipped.restrict(options.require),
             "secrets": options.secrets,
-            "sealed_env": shipped.sealed,
+            "sealed_env": shipped.sealed_env({cipher.RECORD_KEY: items.key.hex()}),
             "policy": {"wait_for_node": True, **({"script": True} if options.checkpoint else {}), **policy},
             "memory": api.NO_LIMIT,  # see supervisor
             "output": api.NO_LIMIT,
@@ -225,19 +228,24 @@ def submit(
             raise MeshError(f"cannot submit the job: {api.with_names(str(e))}") from None
 
 
-def reuse(lines: Iterable[bytes], indexes: Iterable[int]) -> Input:
+def reuse(lines: Iterable[bytes], decoder: records.Decoder, indexes: Iterable[int]) -> Input:
     """Returns the input of a retry: some of the items in a record, which need not be unpickled."""
     wanted, used, main = set(indexes), {}, vars(sys.modules["__main__"])
+    key = cipher.new_key()
+    encoder = records.Encoder(key)
 
     def selected() -> Iterator[bytes]:
         for line in itertools.islice(lines, 1, None):
             item = records.peek(line)
             if item is None and (name := records.parse(line)["define"].partition(".")[0]) in main:
                 used[name] = main[name]  # this program's definition replaces the earlier one
-            if item is None or item[0] in wanted:
-                yield line + b"\n"
+            if item is None:
+                with contextlib.suppress(records.SealedError):  # an item then needs this program's definition
+                    yield encoder.adopt(line, decoder)
+            elif item[0] in wanted:
+                yield encoder.adopt(line, decoder)
 
-    return Input(selected(), used)
+    return Input(selected(), used, key)
 
 
 def _slots() -> int:

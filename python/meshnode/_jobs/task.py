@@ -16,7 +16,7 @@ from .._files.file_return import Sender
 from .._pickling import unpickling
 from .._system.streams import take_standard_streams, write_all
 from .._worker import forks
-from . import environment, program, records, redaction, supervisor, written
+from . import cipher, environment, program, records, redaction, supervisor, written
 from .records import Record
 
 # The variable with the job's memory limit, if it has one.
@@ -46,7 +46,8 @@ class Task:
         self._output = output
         self._home = os.path.join(os.getcwd(), environment.WORK)
         self._items = [line for line in lines if records.peek(line)]
-        self._decoder = records.Decoder()
+        self._key = cipher.take_key(cipher.RECORD_KEY)
+        self._decoder = records.Decoder(lambda: self._key)
         for line in lines:
             if line and not records.peek(line):
                 self._decoder.define(records.parse(line))
@@ -115,7 +116,7 @@ class Task:
         os.environ.update(PWD=self._home, MESHNODE_INSIDE="task")  # see docs/reference/pool.md
         faulthandler.enable()
         sys.stdout.reconfigure(line_buffering=True)  # type: ignore[union-attr]
-        encoder = records.Encoder()
+        encoder = records.Encoder(self._key)
         lookups = self._program.lookups(self._home)
         lookups.placed = self._placed
         loaded, failure = self._call(encoder, self._program.value)
@@ -142,7 +143,7 @@ class Task:
         except BaseException as e:
             text = f"the result {self._secrets.summary(value)} cannot be pickled ({self._message(e)})"
             return {"error": f"{text}: return plain data, or write a file", "cause": UNSENDABLE}
-        if self._secrets.are_in(fields):
+        if self._secrets.are_in(fields, self._decoder):
             return {"error": "the result contains a secret, and every member could read it", "cause": UNSENDABLE}
         return fields if "value" in fields else {"repr": records.summary(value), **fields}
 

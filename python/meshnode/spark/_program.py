@@ -1,11 +1,14 @@
-"""What the driver tells the workers and later readers about one job. It is the job's record."""
+"""What the driver tells the workers and later readers about one job. It is the job's record.
+
+Every member can read a record, so the functions in it are encrypted, with the globals that they use; see _jobs.cipher.
+"""
 
 from __future__ import annotations
 
 import io
 import pickle
 from collections.abc import Container, Sequence
-from typing import Any, NamedTuple, Union
+from typing import Any, Callable, NamedTuple, Union
 
 from .._aliases import first_path
 
@@ -53,6 +56,17 @@ class Program(NamedTuple):
     accumulates: bool  # whether every task reports its updates
     memory: int | None  # see TaskContext.memory
     finish: bytes | None  # the pickled part of the action that runs in the driver
+
+    def with_functions(self, change: Callable[[bytes], bytes]) -> Program:
+        """Returns a copy in which change has replaced the pickle of each stage's functions."""
+
+        def changed(expression: Expression) -> Expression:
+            if isinstance(expression, Read):
+                return expression
+            return Call(change(expression.function), tuple(map(changed, expression.arguments)))
+
+        stages = {name: stage._replace(output=changed(stage.output)) for name, stage in self.stages.items()}
+        return self._replace(stages=stages)
 
     def encode(self, data: Sequence[str] = ()) -> bytes:
         """Returns the record. If the job has data, their paths follow, and the node appends their CIDs."""

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import functools
 import itertools
 import linecache
 import os
@@ -14,6 +15,7 @@ from typing import Any, Callable, NamedTuple
 
 from .._client import api, node as local, placement
 from .._files import local_files
+from .._jobs import cipher
 from .._jobs.naming import check_name
 from .._system.streams import remove_with
 from ..errors import MeshError
@@ -183,13 +185,14 @@ class Runner:
         compiled.finish(node, action.site, action.write, action.only)
         described = self._describe(compiled, action.finish if name else None)
         shipped = self.shipment.program(compiled.needs.modules)
+        key = None if self.shipment.is_plain else self.shipment.key
         step = {"kind": "exec", "command": shipped.command, "resident": True}
         record, data = self.scratch(), list(compiled.needs.data)
         spec = {
             "name": name or _UNNAMED,
             "stages": [{**spec, "steps": [step] if spec["name"] in compiled.stages else []} for spec in compiled.specs],
             "files": shipped.files,
-            "sealed_env": shipped.sealed,
+            "sealed_env": shipped.sealed_env({cipher.RECORD_KEY: key.hex()} if key else {}),
             "content": [
                 *shipped.content,
                 *sorted(compiled.needs.content),
@@ -212,7 +215,7 @@ class Runner:
             route = "/v1/jobs"
         try:
             with open(record, "wb") as file:
-                file.write(described.encode(data))
+                file.write((_sealed(described, action.finish, key) if key else described).encode(data))
             job = Job(local_files.submit(route, spec)["job"], name or _UNNAMED, described, self.node_directory)
         except api.NodeError as e:
             lost = [node for node in compiled.reused if node.stored is None or node.stored.root in str(e)]
@@ -248,6 +251,14 @@ class Runner:
     def _check_open(self) -> None:
         if not self._remove.alive:
             raise SparkException("the SparkContext has been stopped: create another")
+
+
+def _sealed(described: _program.Program, finish: Finish | None, key: bytes) -> _program.Program:
+    """Encrypts the functions. Any member may attach, so finish is encrypted only if it has the user's code."""
+    seal = functools.partial(cipher.seal, key)
+    if described.finish is not None and _closures.capture(finish, "attach").needs.sources:
+        described = described._replace(finish=seal(described.finish))
+    return described.with_functions(seal)
 
 
 def _check_data(needs: _closures.Needs) -> None:

@@ -11,9 +11,9 @@ import time
 from collections.abc import Mapping, Sequence
 
 from .._client import api
-from .._files import local_files, project_files
+from .._files import credentials, local_files, project_files
 from .._files.contents import Archive, FileSet, is_key, memos, read
-from .._jobs import archives, program as shipping
+from .._jobs import archives, cipher, program as shipping
 from .._packages import package_source
 from . import _paths
 
@@ -46,6 +46,7 @@ class Shipment:
         self.is_plain = bool(only)  # until that proves impossible
         # The name of the directory keeps other contexts from using this one's workers.
         self._value = {"context": os.path.basename(directory), "environment": dict(environment)}
+        self.key = cipher.new_key()  # of the functions in the jobs' records, unless is_plain
         self._lock = threading.Lock()
         self._modules: set[str] = set()  # that the pickled code imports
         self._covered: set[str] = set()  # the top-level modules that the program was prepared for
@@ -134,16 +135,23 @@ def snapshot(source: _paths.Entry, directory: str) -> str:
     target = os.path.join(directory, name)
     if source.location.shared:
         api.finish("/v1/fs/get", {"path": source.location.path, "to": local_files.destination(target)})
-    for path in () if source.location.shared else project_files.list_entries(root, name):
-        if is_key(full := os.path.join(root, path)):
-            raise ValueError(f"addFile must not send {full}, because its readers can impersonate a node")
-        if os.path.isdir(full):
+    for path in () if source.location.shared else _sendable(root, name):
+        if os.path.isdir(full := os.path.join(root, path)):
             os.mkdir(os.path.join(directory, path))
         elif os.path.isfile(full):
             shutil.copy(full, os.path.join(directory, path))
     if not source.is_directory:
         os.chmod(target, 0o700)  # it may be a command for pipe
     return target
+
+
+def _sendable(root: str, name: str) -> list[str]:
+    """Returns a local path and everything under it, except for the credentials that it does not name."""
+    entries = project_files.list_entries(root, name)
+    for path in entries:
+        if is_key(full := os.path.join(root, path)):
+            raise ValueError(f"addFile must not send {full}, because its readers can impersonate a node")
+    return credentials.leave_out(root, name, entries, (), _paths.ADD_BY_NAME)
 
 
 def _is_fresh(since: float) -> bool:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import base64
 import faulthandler
+import functools
 import gc
 import json
 import linecache
@@ -18,7 +19,7 @@ from .._client import api, content
 from .._files import package_cache
 from .._files.contents import Archive
 from .._files.file_return import Sender
-from .._jobs import environment
+from .._jobs import cipher, environment
 from .._jobs.program import Loaded
 from ..errors import MeshError
 from . import _batches, _channel, _hashing, _memory, _program, files, taskcontext
@@ -48,6 +49,7 @@ class Worker:
         self._first = True
         if fault := _hashing.interpreter_fault():
             self._give_up(fault)
+        self._key = cipher.take_key(cipher.RECORD_KEY)
         self._loaded = Loaded(self._give_up)
         self._home, _ = self._loaded.place_files(os.path.join(self._directory, environment.WORK))
         self._written, self._strays = Sender(self._home), self._loaded.watch(self._home)
@@ -113,6 +115,8 @@ class Worker:
 
     def _load(self, record: str) -> None:
         self._program, self._data = _program.decode(self._fetch(record))
+        if self._key is not None:
+            self._program = self._program.with_functions(functools.partial(cipher.unseal, self._key))
         self._record = record
         self._broadcasts = {key: value for key, value in self._broadcasts.items() if key in self._program.broadcasts}
         linecache.cache.update({path: (0, None, lines, path) for path, lines in self._program.sources.items()})

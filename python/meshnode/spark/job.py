@@ -14,7 +14,8 @@ from typing import Any, Callable
 from .._client import api
 from .._files import stray_files
 from .._files.outside_writes import Left
-from .._jobs import resolving
+from .._jobs import cipher, resolving
+from .._jobs.attempt import fetch_key
 from .._jobs.progress import Progress
 from .._system.output import show
 from ..errors import MeshError, NotRunningError, UnknownJobError
@@ -65,7 +66,18 @@ class Job:
             )
         self.wait()
         with api.at(self.folder):
-            return _closures.loads(self._program.finish)(self)
+            return _closures.loads(self._unsealed(self._program.finish))(self)
+
+    def _unsealed(self, finish: bytes) -> bytes:
+        if not finish.startswith(cipher.MARK):
+            return finish
+        key = fetch_key(self.id)
+        if key is None:
+            raise SparkException(
+                f"the action of job {self.name!r} has a function that is encrypted for other nodes: "
+                "attach on a machine of the job's owner, or on one of its workers"
+            )
+        return cipher.unseal(key, finish)
 
     def cancel(self) -> None:
         """Stops the job, unless it has already ended."""

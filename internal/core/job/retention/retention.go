@@ -173,9 +173,7 @@ func (j jobData) items() (needed []scheduler.Item, obsolete []protocol.CID) {
 		results(scheduler.Item{Job: j.id, Copies: m.Copies, Kind: scheduler.ItemBlock}, func(stage int) bool { return stage > data })
 	}
 	add(scheduler.Item{Copies: m.Copies, Until: m.KeepUntil, Kind: scheduler.ItemBlock}, j.id)
-	if m.Record.Defined() {
-		add(scheduler.Item{Copies: m.Copies, Until: m.KeepUntil}, m.Record)
-	}
+	add(scheduler.Item{Copies: m.Copies, Until: m.KeepUntil}, recordOf(m)...)
 	if !j.released && !j.uncommitted() {
 		add(scheduler.Item{Copies: m.Copies, Until: m.InputsUntil(j.now)}, m.Bundle()...)
 		add(scheduler.Item{Copies: m.Copies, Until: m.InputsUntil(j.now), Kind: scheduler.ItemBlock}, j.tables...)
@@ -204,6 +202,18 @@ func (j jobData) items() (needed []scheduler.Item, obsolete []protocol.CID) {
 	add(scheduler.Item{}, j.dropped.Logs()...)
 	setWritten(needed, m)
 	return needed, obsolete
+}
+
+// recordOf returns a job's record, if it has one. The envelope of its variables belongs to that, because it may have the
+// key of the code in the record and in the results.
+func recordOf(m *protocol.Manifest) []protocol.CID {
+	switch {
+	case !m.Record.Defined():
+		return nil
+	case m.Secrets != nil && m.Secrets.Env:
+		return []protocol.CID{m.Record, m.Secrets.Envelope}
+	}
+	return []protocol.CID{m.Record}
 }
 
 // setWritten dates the items that have no time of their own. Only a job's stored inputs are older than the job.
@@ -251,8 +261,8 @@ func (p *Policy) Keep(ctx context.Context, job protocol.CID, kept *storage.Kept)
 		tables, _ := replica.TableBlocks(ctx, p.Store, m) // as in Items
 		kept.Roots = append(kept.Roots, m.Bundle()...)    // leases keep the stored inputs
 		kept.Alone = append(kept.Alone, tables...)
-	case m != nil && m.Record.Defined():
-		kept.Roots = append(kept.Roots, m.Record)
+	case m != nil:
+		kept.Roots = append(kept.Roots, recordOf(m)...)
 	}
 	retryable := m != nil && keepsFinished(m, summary)
 	awaitsRetry := retryable && len(outcome.Parts) == 0

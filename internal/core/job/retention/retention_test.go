@@ -8,6 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/libp2p/go-libp2p/core/peer"
+
 	"github.com/meshnode/meshnode/internal/core/job/jobtest"
 	"github.com/meshnode/meshnode/internal/core/job/ledger"
 	"github.com/meshnode/meshnode/internal/core/net/cluster/clustertest"
@@ -32,7 +34,7 @@ type scenario struct {
 	copies                                int
 	end                                   protocol.FactKind // zero while the job is open
 	released, expired, remote, noManifest bool
-	items                                 bool // the job has items, "content" and a "record"
+	items                                 bool // the job has items, "content", a "record" and an "envelope"
 	merges                                bool // it is a job of commands, whose first part has a "rival"
 	allParts                              bool // the second of the two parts is done too
 }
@@ -48,6 +50,9 @@ func (s scenario) setUp(t *testing.T) (p *Policy, job protocol.CID, names map[pr
 	m.Copies, m.Inputs = s.copies, []protocol.CID{block("input")}
 	if s.items {
 		m.Items, m.Content, m.Record = 5, []protocol.CID{block("content")}, block("record")
+		m.Secrets = &protocol.Secrets{
+			Names: []string{protocol.NoSecret}, Envelope: block("envelope"), Recipients: []peer.ID{node.Cluster.ID()}, Env: true,
+		}
 	}
 	if s.merges {
 		m.Mode = protocol.Provenance
@@ -94,7 +99,7 @@ func (s scenario) setUp(t *testing.T) (p *Policy, job protocol.CID, names map[pr
 		node.Clock.SetOffset(time.Until(m.KeepUntil) + time.Second)
 	}
 	names = map[protocol.CID]string{job: "manifest"}
-	for _, name := range []string{"input", "splits", "shuffled", "log", "part", "join", "content", "record", "rival"} {
+	for _, name := range []string{"input", "splits", "shuffled", "log", "part", "join", "content", "record", "envelope", "rival"} {
 		names[block(name)] = name
 	}
 	return p, job, names
@@ -156,7 +161,7 @@ func TestItems(t *testing.T) {
 		}},
 		"items, failed and released": {scenario{copies: 3, end: protocol.Failed, released: true, items: true}, items{
 			"ledger": "3 primary ranked", "part": "3 receipt", "join": "3 block receipt", "shuffled": "obsolete",
-			"manifest": "3 block lease", "record": "3 lease", "log": "2 lease",
+			"manifest": "3 block lease", "record": "3 lease", "envelope": "3 lease", "log": "2 lease",
 		}},
 		"expired": {scenario{copies: 3, end: protocol.Final, expired: true}, items{
 			"part": "obsolete", "join": "obsolete", "shuffled": "obsolete",
@@ -195,11 +200,11 @@ func TestKeep(t *testing.T) {
 		"released":         {scenario{copies: 3, end: protocol.Final, released: true}, []string{"log", "part"}, []string{"join", "manifest"}},
 		"failed, released": {scenario{copies: 3, end: protocol.Failed, released: true}, []string{"log"}, []string{"manifest"}},
 		"items": {scenario{copies: 3, items: true},
-			[]string{"content", "input", "join", "log", "part", "record", "shuffled", "splits"}, []string{"manifest"}},
+			[]string{"content", "envelope", "input", "join", "log", "part", "record", "shuffled", "splits"}, []string{"manifest"}},
 		"items, released": {scenario{copies: 3, end: protocol.Final, released: true, items: true},
-			[]string{"log", "part", "record"}, []string{"join", "manifest"}},
+			[]string{"envelope", "log", "part", "record"}, []string{"join", "manifest"}},
 		"items, failed": {scenario{copies: 3, end: protocol.Failed, released: true, items: true},
-			[]string{"join", "log", "part", "record", "shuffled"}, []string{"manifest"}},
+			[]string{"envelope", "join", "log", "part", "record", "shuffled"}, []string{"manifest"}},
 		"without a manifest": {scenario{copies: 3, noManifest: true}, []string{"join", "log", "part", "shuffled"}, []string{"manifest"}},
 		"commands keep the results of all runs": {scenario{copies: 3, end: protocol.Final, released: true, merges: true},
 			[]string{"log", "part", "rival"}, []string{"join", "manifest"}},

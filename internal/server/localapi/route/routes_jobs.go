@@ -49,6 +49,9 @@ var (
 	Follow = feed[Stage, api.TaskDone, api.JobStatus]("GET /v1/jobs/{cid}/done")
 	// Record returns the file that the specification named as `record`.
 	Record = raw[protocol.CID]("GET /v1/jobs/{cid}/record")
+	// RecordKey returns the key of the [classes in a Python job's](python-jobs.md#retrying-or-collecting-from-another-program)
+	// items and results, if this node can read the job's variables.
+	RecordKey = call[protocol.CID, string]("GET /v1/jobs/{cid}/record-key")
 	// Runs reports each [run of a task](json.md#run), ended or not, in task order.
 	Runs = feed[protocol.CID, api.JobRun, None]("GET /v1/jobs/{cid}/runs")
 	// ChangedOutcomes returns the job's [`changed_outcomes`](json.md#job), which its status leaves out.
