@@ -111,6 +111,7 @@ func TestMeshIsUpdated(t *testing.T) {
 	t.Run("waiting calls", updateUnderWaitingCalls)
 	t.Run("writes", updateDuringWrites)
 	t.Run("jobs", updateBetweenJobs)
+	t.Run("variables", updateWithVariables)
 	t.Run("stream", updateDuringJobs)
 	t.Run("large files", updateWithLargeFiles)
 	t.Run("laptops", updateWithLaptops)
