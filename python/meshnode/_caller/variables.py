@@ -16,9 +16,9 @@ import re
 import sys
 import threading
 from collections.abc import Container, Iterable, Mapping
-from typing import NamedTuple
 
-from .._client import receiver_process
+from .._client import variable_filter
+from .._client.variable_filter import Verdict
 from .._packages import modules
 from .._pickling import origins, values as pickled
 from .._pickling.unpickling import Bundle
@@ -28,19 +28,6 @@ from .._system.variables import CREDENTIAL, OF_MACHINE, ORDINARY, UNKNOWN, WITHH
 
 # A notebook's kernel sets it to a module that draws into the notebook.
 _NEVER = ("MPLBACKEND",)
-
-# The most verdicts that are remembered.
-_MAX_VERDICTS = 4096
-
-
-class _Verdict(NamedTuple):
-    kind: str
-    sealable: bool
-    is_setting: bool = False  # it is so evidently harmless that it travels unasked
-    is_credential_in_code: bool = False  # if its name is that of a module's attribute
-
-
-_verdicts: dict[tuple[str, str], _Verdict] = {}
 
 
 class Selection:
@@ -67,9 +54,9 @@ class Selection:
 
         def ask() -> None:
             with contextlib.suppress(OSError):  # divide asks again, and reports it
-                _ask(unknown)
+                variable_filter.ask(unknown)
 
-        unknown = {n: v for n, v in _unapproved(self.candidates).items() if (n, v) not in _verdicts}
+        unknown = {n: v for n, v in _unapproved(self.candidates).items() if not variable_filter.is_known(n, v)}
         if unknown:
             with contextlib.suppress(RuntimeError):  # Python 3.12 starts no thread while the program exits
                 threading.Thread(target=ask, name="meshnode-variables", daemon=True).start()
@@ -140,12 +127,6 @@ class Selection:
         return sealed, {n: kind for n, kind in {**withheld, **unsealable}.items() if n not in sealed}
 
 
-def is_credential_in_code(name: str, value: str) -> bool:
-    """Reports whether a module's attribute may hold a credential. It raises OSError if the filter does not answer."""
-    text = value.encode(errors="replace").replace(b"\0", b" ").decode()
-    return _ask({name: text})[name].is_credential_in_code
-
-
 def _passable(names: Iterable[str]) -> list[str]:
     """Leaves out what a node has given to this process, since a secret may have any name and value."""
     own = [name for name in names if not name.startswith("MESHNODE_")]
@@ -173,29 +154,10 @@ def _kinds(values: Mapping[str, str]) -> dict[str, str]:
     return {name: verdicts[name].kind if name in verdicts else ORDINARY for name in values}
 
 
-def _classify(values: Mapping[str, str]) -> dict[str, _Verdict]:
+def _classify(values: Mapping[str, str]) -> dict[str, Verdict]:
     try:
-        return _ask(values)
+        return variable_filter.ask(values)
     except OSError as e:
         text = f"warning: workers on other machines do not get this program's variables ({first_few(sorted(values))})"
         report_once("unfiltered", f"{text}, because {e.strerror or e}")
-        return dict.fromkeys(values, _Verdict(UNKNOWN, False))
-
-
-def _ask(values: Mapping[str, str]) -> dict[str, _Verdict]:
-    """Returns the filter's verdicts, or raises OSError."""
-    known = {name: verdict for name, value in values.items() if (verdict := _verdicts.get((name, value)))}
-    pairs = [(name, value) for name, value in values.items() if name not in known]
-    if not pairs:
-        return known
-    data = b"".join(os.fsencode(f"{name}={value}\0") for name, value in pairs)
-    classes = receiver_process.ask({"action": "classify", "root": "Lw=="}, data).get("classes", ())  # "/" in base64
-    if len(classes) != len(pairs):
-        raise OSError("the meshnode program is older than this package: update it, or set MESHNODE_BIN")
-    if len(_verdicts) > _MAX_VERDICTS:
-        _verdicts.clear()
-    for pair, found in zip(pairs, classes):
-        in_code = found.get("credential_in_code", found["kind"] == CREDENTIAL)
-        verdict = _Verdict(found["kind"], found["sealable"], found.get("setting", False), in_code)
-        known[pair[0]] = _verdicts[pair] = verdict
-    return known
+        return dict.fromkeys(values, Verdict(UNKNOWN, False))

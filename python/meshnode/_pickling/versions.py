@@ -189,9 +189,9 @@ def _self_assigned(module: str) -> set[str]:
 
 
 def _is_credential(name: str, value: str | bytes) -> bool:
-    from .._caller.variables import is_credential_in_code  # imported late, since it needs this package
+    from .._client import variable_filter  # imported late, since most workers do not need it
 
-    return is_credential_in_code(name.rpartition(".")[2], os.fsdecode(value[:_MAX_SECRET]))
+    return variable_filter.is_credential_in_code(name.rpartition(".")[2], os.fsdecode(value[:_MAX_SECRET]))
 
 
 def _describe(module: str, name: str, value: Any, mark: bytes | None) -> _Sent:
