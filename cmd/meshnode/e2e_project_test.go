@@ -127,7 +127,8 @@ func TestWholeProject(t *testing.T) {
 			t.Errorf("%s printed %q, want %q", command, got, want)
 		}
 	}
-	a.expect(dir, 1, "meshnode secret set NAME", "submit", "--wait", "--project=all", "--", "cat", ".netrc")
+	a.expect(dir, 1, "send it with --file .netrc", "submit", "--wait", "--project=all", "--", "cat", ".netrc")
+	a.expect(dir, 1, "meshnode secret set NAME", "submit", "--wait", "--project=all", "--", "cat .netrc")
 	write(t, filepath.Join(dir, "data/new"), "only-listed")
 	a.expect(dir, 0, "file      data/new (11 B)", "submit", "--dry-run", "--project=all", "--", "true")
 	a.expect(dir, 0, "variable  LR (sealed)", "each", "--dry-run", "--project=all", "true", ":::", "1")

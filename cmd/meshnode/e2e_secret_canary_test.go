@@ -174,8 +174,10 @@ func writeCanaryProject(t *testing.T) (dir string) {
 // submitCanaryJobs runs the probe with each of some flags that send files. Only the script is given the named canary.
 func submitCanaryJobs(t *testing.T, laptop *process, dir string, flags ...string) {
 	for _, flag := range flags {
-		wantProbe(t, laptop.expect(dir, 0, ".env", "submit", "--wait", flag, "--env=NAMED_TOKEN", "probe.sh", "credentials.json"), "17")
-		wantProbe(t, laptop.expect(dir, 0, ".env", "each", flag, "sh probe.sh; : {}", ":::", "credentials.json"), "0")
+		wantProbe(t, laptop.expect(dir, 0, ".env", "submit", "--wait", flag, "--env=NAMED_TOKEN", "probe.sh"), "17")
+		wantProbe(t, laptop.expect(dir, 0, ".env", "each", flag, "sh probe.sh; : {}", ":::", "x"), "0")
+		laptop.expect(dir, 1, "the argument credentials.json", "submit", "--wait", flag, "probe.sh", "credentials.json")
+		laptop.expect(dir, 1, "the argument credentials.json", "each", flag, "sh probe.sh; : {}", ":::", "credentials.json")
 	}
 }
 
@@ -206,10 +208,10 @@ func sendCanariesAsData(t *testing.T, laptop *process, dir string) {
 		t.Errorf("the sorted table is %q", out)
 	}
 
-	const note = `"data/token.txt" is not sent, because it may hold credentials`
-	wantProbe(t, laptop.expect(dir, 0, note, "submit", "--wait", "probe.sh", "data/rows.txt", "data/token.txt"), "0")
+	const refusal = "the argument data/token.txt may hold credentials"
+	laptop.expect(dir, 1, refusal, "submit", "--wait", "probe.sh", "data/rows.txt", "data/token.txt")
 	for _, flag := range []string{"--transfer", "--transferfile={}", "--keep-order"} {
-		wantProbe(t, laptop.expect(dir, 0, note, "each", flag, "--file=probe.sh", "sh probe.sh; : {}", ":::", "data/token.txt"), "0")
+		laptop.expect(dir, 1, refusal, "each", flag, "--file=probe.sh", "sh probe.sh; : {}", ":::", "data/token.txt")
 	}
 }
 

@@ -49,7 +49,7 @@ type Rules struct {
 	Dir  string // the caller's working directory
 	Args Mode
 	Base []string // sent with every command; paths, patterns, and paths in the shared tree
-	// Arguments are files that every command gets too, except for credentials.
+	// Arguments are files that every command gets too. They must not be credentials.
 	Arguments []string
 	Script    string // a file among them that becomes executable
 	Sharer    Sharer // if nil, each command gets its own copy of them
@@ -94,7 +94,7 @@ type Layout struct {
 	// Logs are files that the node writes for the command. The task's directory has room for them, but they get no place.
 	Logs []Path
 
-	withheld []withheldMatch // of the arguments, and of the patterns among Extra
+	withheld []withheldMatch // of the patterns among Extra
 }
 
 // Layout resolves the files of a job.
@@ -109,10 +109,11 @@ func (r *Rules) Layout(j parallel.Job) (*Layout, error) {
 		if !send {
 			continue
 		}
-		if p := (Path{arg, r.remoteArg(arg)}); !r.withholdsArgument(l, p) {
-			l.Job.Args[i] = p.Remote
-			l.Args = append(l.Args, p)
+		if err := r.checkArgument(arg); err != nil {
+			return nil, err
 		}
+		l.Job.Args[i] = r.remoteArg(arg)
+		l.Args = append(l.Args, Path{arg, l.Job.Args[i]})
 	}
 	err := r.addTransfers(l, &j)
 	if err != nil {
@@ -131,8 +132,10 @@ func (r *Rules) addTransfers(l *Layout, j *parallel.Job) error {
 		if err != nil {
 			return err
 		}
-		if pattern.template.Uses() {
-			paths = slices.DeleteFunc(paths, func(p Path) bool { return r.withholdsArgument(l, p) })
+		for _, p := range paths {
+			if err := r.checkArgument(p.Local); err != nil && pattern.template.Uses() {
+				return err
+			}
 		}
 		paths, withheld, err := expand(paths)
 		if err != nil {
@@ -144,7 +147,7 @@ func (r *Rules) addTransfers(l *Layout, j *parallel.Job) error {
 	return nil
 }
 
-// Sends reports whether an argument is sent as a file, unless it is a credential.
+// Sends reports whether an argument is sent as a file.
 func (r *Rules) Sends(arg string) (bool, error) {
 	if r.Args == SendNone {
 		return false, nil

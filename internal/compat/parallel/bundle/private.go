@@ -1,9 +1,12 @@
 package bundle
 
 import (
+	"fmt"
 	"os"
 	"slices"
 
+	"github.com/meshnode/meshnode/internal/base/cause"
+	"github.com/meshnode/meshnode/internal/base/shellword"
 	"github.com/meshnode/meshnode/internal/core/data/credfile"
 	"github.com/meshnode/meshnode/internal/core/net/mesh/datadir"
 	"github.com/meshnode/meshnode/internal/frontend/project"
@@ -40,11 +43,12 @@ func reasonToWithhold(local string, info os.FileInfo) string {
 	return credfile.Reason(local, info)
 }
 
-// reasonToWithholdArgument is like reasonToWithhold for an argument. It returns "" if Base names the same file.
-func (r *Rules) reasonToWithholdArgument(local string) string {
+// checkArgument refuses an argument that is a credential, unless Base names the same file. The command would
+// otherwise run without a file that it names.
+func (r *Rules) checkArgument(local string) error {
 	info, err := os.Stat(local)
 	if err != nil { // sending it reports the error
-		return ""
+		return nil
 	}
 	reason := reasonToWithhold(local, info)
 	isSame := func(named string) bool {
@@ -52,34 +56,27 @@ func (r *Rules) reasonToWithholdArgument(local string) string {
 		return err == nil && os.SameFile(info, other)
 	}
 	if reason == "" || slices.ContainsFunc(r.Base, isSame) {
-		return ""
+		return nil
 	}
-	return reason
+	err = fmt.Errorf("the argument %s %s, and every member could read it", local, reason)
+	return cause.WithHint(err, "leave it out, or send it with --file "+shellword.Quote(local))
 }
 
-// withholdsArgument reports whether a path that comes from a command's arguments stays behind, and records that.
-func (r *Rules) withholdsArgument(l *Layout, p Path) bool {
-	reason := r.reasonToWithholdArgument(p.Local)
-	if reason != "" {
-		l.withheld = append(l.withheld, withheldMatch{p, reason})
-	}
-	return reason != ""
-}
-
-// baseWithArguments returns Base and those of Arguments that may be sent. It sets the others aside.
-func (r *Rules) baseWithArguments() (base []string, withheld []withheldMatch) {
-	base = slices.Clone(r.Base)
+// baseWithArguments returns Base and Arguments.
+func (r *Rules) baseWithArguments() ([]string, error) {
+	base := slices.Clone(r.Base)
 	for _, local := range r.Arguments {
-		if reason := r.reasonToWithholdArgument(local); reason != "" {
-			withheld = append(withheld, withheldMatch{Path{local, local}, reason})
-		} else if !slices.Contains(base, local) {
+		if err := r.checkArgument(local); err != nil {
+			return nil, err
+		}
+		if !slices.Contains(base, local) {
 			base = append(base, local)
 		}
 	}
-	return base, withheld
+	return base, nil
 }
 
-// withheldMatch is a match of a pattern, or an argument, that stays behind.
+// withheldMatch is a match of a pattern that stays behind.
 type withheldMatch struct {
 	Path
 	reason string

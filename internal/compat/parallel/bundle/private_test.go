@@ -41,22 +41,13 @@ func TestCredentialsAreSentOnlyIfNamed(t *testing.T) {
 func TestArgumentsDoNotNameCredentials(t *testing.T) {
 	top := enterProject(t, "project/credentials.json", "project/rows.json")
 	args := []string{"credentials.json", "rows.json"}
-	for named, want := range map[string]string{"f": "rows.json", "*.json": "rows.json", "./credentials.json": "credentials.json rows.json"} {
+	for named, isRefused := range map[string]bool{"f": true, "*.json": true, "./credentials.json": false} {
 		r := Rules{Dir: top + "/project", Base: []string{named}, Arguments: args}
-		if base, _ := r.baseWithArguments(); strings.Join(base[1:], " ") != want {
-			t.Errorf("with --file %s, every command gets %q", named, base)
+		if _, err := r.baseWithArguments(); (err != nil) != isRefused {
+			t.Errorf("with --file %s, a script's arguments have the error %v", named, err)
 		}
-
-		l, err := r.Layout(parallel.Job{Args: args})
-		if err != nil {
-			t.Fatal(err)
-		}
-		var sent []string
-		for _, p := range l.Args {
-			sent = append(sent, p.Local)
-		}
-		if strings.Join(sent, " ") != want || len(sent)+len(l.withheld) != len(args) {
-			t.Errorf("with --file %s, one command gets %q, and not %v", named, sent, l.withheld)
+		if _, err := r.Layout(parallel.Job{Args: args}); (err != nil) != isRefused {
+			t.Errorf("with --file %s, a command's arguments have the error %v", named, err)
 		}
 	}
 }

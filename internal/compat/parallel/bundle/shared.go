@@ -42,8 +42,10 @@ func HasMatches(name string) bool {
 // share lists the files that every command gets, and stores them as a file set if that is possible.
 func (b *Bundle) share(r *Rules) error {
 	stored := map[string]api.FileInfo{} // by their paths from the working directory
-	base, withheld := r.baseWithArguments()
-	b.withheld = withheld
+	base, err := r.baseWithArguments()
+	if err != nil {
+		return err
+	}
 	for _, local := range base {
 		if location.IsRemote(local) {
 			if err := r.fetch(local, stored); err != nil {
@@ -98,7 +100,6 @@ func (b *Bundle) share(r *Rules) error {
 		b.shared = set
 		return set.checkReadable()
 	}
-	var err error
 	if r.Sharer != nil && len(set.entries) > 0 {
 		b.FileSet, err = b.send(set)
 	}

@@ -196,7 +196,8 @@ func (ae *antiEntropy) round(ctx context.Context) time.Duration {
 // mayDiffer reports whether the round failed to show that all copies of the namespace were complete and identical.
 func (o *outcome) mayDiffer() bool {
 	lacksSource := len(o.sources) < len(o.peers)
-	return o.failed || o.namespace && (o.differed || lacksSource)
+	namesMayDiffer := o.differed || lacksSource
+	return o.failed || o.namespace && namesMayDiffer
 }
 
 // planRound returns the work of a round. With everything, it also compares empty namespace shards.
