@@ -211,10 +211,13 @@ class TestSandboxed(InheritanceTest):
             import own
             own.SORT_KEY, own.API_KEY = "timestamp", {TOKEN!r}
             with meshnode.Pool(1) as pool:
+                print(*pool.apply(lambda: (own.SORT_KEY, hasattr(own, "API_KEY"))))
+            with meshnode.Pool(1, lambda key: setattr(own, "API_KEY", key), ["given"]) as pool:
+                own.SORT_KEY = "name"
                 print(*pool.apply(lambda: (own.SORT_KEY, own.API_KEY)))
         """
         got = self.run_program(source, "SORT_KEY = API_KEY = None")
-        self.expect(got, ["timestamp None"], "own.API_KEY is withheld as a credential")
+        self.expect(got, ["timestamp False", "name given"], "own.API_KEY is withheld as a credential")
 
     def test_a_number_and_a_word_reach_a_pool(self) -> None:
         source = """

@@ -194,6 +194,15 @@ def _is_credential(name: str, value: str | bytes) -> bool:
     return variable_filter.is_credential_in_code(name.rpartition(".")[2], os.fsdecode(value[:_MAX_SECRET]))
 
 
+def _withhold(module: str, name: str) -> Attribute | None:
+    """Returns what workers get for a credential. They lose the attribute, so that no task uses its default instead."""
+    if name[0] == "_" and name in _self_assigned(module):
+        return None  # each worker fills this cache by itself
+    text = f"note: {module}.{name} is withheld as a credential, and a task that reads it fails"
+    report_once(("attribute", module, name), f"{text}: pass it in the call, or set it in an initializer")
+    return Attribute(b"", False)
+
+
 def _describe(module: str, name: str, value: Any, mark: bytes | None) -> _Sent:
     if value is origins.ABSENT:
         return _Sent(value, mark, Attribute(b"", False))
@@ -204,11 +213,7 @@ def _describe(module: str, name: str, value: Any, mark: bytes | None) -> _Sent:
     packer = _AttributePacker(file, module, name)
     try:
         if isinstance(value, (str, bytes)) and value and _is_credential(name, value):
-            report_once(
-                ("attribute", module, name),
-                f"warning: {module}.{name} is withheld as a credential: pass it in the call",
-            )
-            return _Sent(value, mark, None)
+            return _Sent(value, mark, _withhold(module, name))
         packer.dump(value)
         if packer.held or packer.here:
             raise TypeError("it is shared with other processes")
