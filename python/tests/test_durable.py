@@ -127,6 +127,39 @@ class TestActors(MeshTest):
         self.assertEqual(sum("its constructor has not run" in line for line in messages), 1)
         self.assertEqual(list(self.root.glob("*/.meshnode/registers/*")), [])
 
+    def test_the_globals_of_code_in_a_state_are_sealed(self) -> None:
+        output, _ = self.run_program(
+            program("""
+            import base64, re
+            WORD = "made-up" + "-word"
+
+            class Helper:
+                def word(self):
+                    return WORD
+
+            @actor
+            class Keeper:
+                def __init__(self):
+                    self.helper, self.function = Helper(), lambda: WORD
+
+                def get(self):
+                    return self.helper, len(self.function())
+
+            for _ in range(2):  # the second job resumes
+                keeper = create("keeper", Keeper)
+                helper, length = client(keeper)("get")
+                stored = _durable.record.read(keeper.register)[1]
+                data = stored.state + b"".join(reply[0] for _, _, reply in stored.replies)
+                pickles = [base64.b64decode(text) for text in re.findall(rb'"pickle":"(.*?)"', data)]
+                print(len(helper.word()), length, len(pickles), any(WORD.encode() in p for p in pickles))
+                meshnode.attach("actor keeper").cancel()
+                while _durable.find("keeper"):
+                    time.sleep(0.05)
+            _durable.kill(keeper)
+            """)
+        )
+        self.assertEqual(output, ["12 12 2 False"] * 2)
+
     def test_rollbacks_and_crashes(self) -> None:
         output, _ = self.run_program(
             program("""

@@ -116,7 +116,8 @@ class _Holder:
                     self._instance.construct(self._args, self._kwargs)
                 state = self._record.state or self._instance.save()
             except Exception as e:
-                return self._store(ended=f"the actor failed to start: {e!r:.1000}", failure=record.failed(e))
+                failure = record.without_definitions(record.failed(e))
+                return self._store(ended=f"the actor failed to start: {e!r:.1000}", failure=failure)
             self._store(started=True, state=state)
             while True:
                 try:
@@ -132,7 +133,7 @@ class _Holder:
         for known, last, reply in self._record.replies:
             if known == client and number <= last:
                 lost = "the call took effect, but its result was lost in a failover, since it was too large to keep"
-                return reply or record.failed(MeshError(lost))
+                return record.open_reply(reply) or record.failed(MeshError(lost))
         call = _CALL.pack(client.encode(), number)
         if call == self._fatal[0]:  # it would probably crash again
             outcome, state = record.failed(WorkerDiedError(f"{self._fatal[1]} during the call")), self._record.state
@@ -142,7 +143,7 @@ class _Holder:
             self._running[:] = bytes(_CALL.size)
         others = [entry for entry in self._record.replies if entry[0] != client]
         replies, room = [], MAX_REPLIES
-        for known, last, reply in reversed([*others, (client, number, outcome)][-MAX_CLIENTS:]):
+        for known, last, reply in reversed([*others, (client, number, record.seal_reply(outcome))][-MAX_CLIENTS:]):
             size = len(reply[0]) + len(reply[1].encode(errors="replace")) if reply else 0
             replies.append((known, last, reply if size <= room else None))
             room -= size if size <= room else 0

@@ -126,7 +126,7 @@ class Instance:
         try:
             state = _instance.__getstate__() if hasattr(_instance, "__getstate__") else vars(_instance)
             with self._reducers():
-                data = record.pack(_WithClass(state, assigned, deleted) if assigned or deleted else state)
+                data = record.pack_state(_WithClass(state, assigned, deleted) if assigned or deleted else state)
         except Exception as e:
             raise MeshError(f"the actor's state cannot be pickled ({e}): {remedy}") from e
         if (size := len(data) * 3 // 4) > MAX_STATE:  # a pickle is in Base64

@@ -55,11 +55,11 @@ def create(
             if not (found and found.state):
                 undo.callback(_quietly, kill, actor)
             function = functools.partial(holder.hold, target, actor.register, max_restarts, "cpus" in needs)
-            item = submission.encode([(args, kwargs, os.urandom(16))])
+            old = found or Record()
+            item = submission.encode([(args, kwargs, os.urandom(16))], record.key_of_state(old.state))
             header = {"name": title, "retry": 0, "options": options.keywords()}
             job, _ = submission.submit(function, item, options, title, header, retries=_RETRIES)
             undo.callback(_quietly, api.cancel, job)
-            old = found or Record()
             try:
                 new = Record(job, methods, old.epoch, state=old.state, replies=old.replies)
                 record.swap(actor.register, version, new)

@@ -4,14 +4,15 @@ from __future__ import annotations
 
 import base64
 import contextlib
+import os
 import pickle
 import time
 import traceback
 from typing import Any, NamedTuple
 
 from .._client import api
-from .._jobs import records
-from .._jobs.attempt import RemoteTraceback
+from .._jobs import cipher, records
+from .._jobs.attempt import RemoteTraceback, fetch_key
 from ..errors import MeshError, NotRunningError
 
 # Seconds to wait for the status of a job, whose coordinator may be changing.
@@ -93,9 +94,52 @@ def pack(value: Any) -> bytes:
     return encoder.definitions() + records.line(fields)
 
 
+def pack_state(state: Any) -> bytes:
+    """Is like pack for an actor's holder. Nodes that only store get a state too, so its code is encrypted."""
+    encoder = records.Encoder(_key())
+    fields = encoder.fields(state)
+    return encoder.definitions() + records.line({**fields, "job": os.environ["MESHNODE_JOB"]})
+
+
+def key_of_state(state: bytes) -> bytes | None:
+    """Returns the key of the job that has saved a state, unless that is gone or belongs to someone else."""
+    job = records.parse(state.splitlines()[-1]).get("job") if state else None
+    try:
+        return fetch_key(job) if job else None
+    except api.NodeError as e:
+        if e.code not in ("unknown_job", "not_found", "bad_input"):
+            raise
+        return None
+
+
+def seal_reply(outcome: Outcome) -> Outcome:
+    """Returns the form in which a holder stores an outcome."""
+    key = _key()
+    return (cipher.seal(key, outcome[0]), outcome[1]) if key else outcome
+
+
+def open_reply(stored: Outcome | None) -> Outcome | None:
+    """Reverses seal_reply. It returns None if a job with another key has stored the outcome."""
+    if stored is None or not stored[0].startswith(cipher.MARK):
+        return stored
+    try:
+        return cipher.unseal(_key() or b"", stored[0]), stored[1]
+    except ValueError:
+        return None
+
+
+def without_definitions(outcome: Outcome) -> Outcome:
+    """Returns an outcome that every member may read. A reader that lacks its class gets the traceback."""
+    return b"".join(outcome[0].splitlines(keepends=True)[-1:]), outcome[1]
+
+
+def _key() -> bytes | None:
+    return cipher.take_key(cipher.RECORD_KEY)
+
+
 def unpack(data: bytes) -> Any:
     *definitions, fields = map(records.parse, data.splitlines())
-    decoder = records.Decoder()
+    decoder = records.Decoder(_key)
     for definition in definitions:
         decoder.define(definition)
     return decoder.value(fields)

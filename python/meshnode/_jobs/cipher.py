@@ -13,6 +13,7 @@ Neither hides a length.
 
 from __future__ import annotations
 
+import functools
 import hashlib
 import hmac
 import os
@@ -38,8 +39,9 @@ def new_key() -> bytes:
     return os.urandom(_KEY_BYTES)
 
 
+@functools.cache
 def take_key(variable: str) -> bytes | None:
-    """Returns a key of this task, if it has that one, and hides it from the program."""
+    """Returns a key of this task, if it has that one, and removes it from the program's environment."""
     text = os.environ.pop(variable, "")
     return bytes.fromhex(text) if text else None
 

@@ -22,6 +22,7 @@ import reprlib
 import types
 from typing import Any, Callable
 
+from .._pickling import usage
 from .._pickling.fingerprints import Limited
 from .._pickling.unpickling import MAIN
 from ..errors import MeshError
@@ -177,6 +178,13 @@ class _Unpickler(pickle.Unpickler):
         return self.decoder.definition(name)
 
 
+def _may_carry_globals(obj: Any) -> bool:
+    """Reports whether the pickle of a class or a function may have values that the user has not passed."""
+    if type(obj) is types.FunctionType:
+        return bool(obj.__closure__) or not obj.__globals__.keys().isdisjoint(usage.of(obj.__code__).names)
+    return issubclass(type(obj), type) and obj.__module__ != "builtins"
+
+
 @functools.cache
 def _pickler_class() -> Any:
     import cloudpickle
@@ -185,15 +193,14 @@ def _pickler_class() -> Any:
 
     class Pickler(cloudpickle.Pickler):  # type: ignore[misc]
         named: dict[str, Any]
-        has_code: bool  # whether it has pickled a class or a function by value
+        has_code: bool  # whether it has pickled a class, or a function with globals, by value
 
         def reducer_override(self, obj: Any) -> Any:
             if issubclass(type(obj), values.CODE_TYPES) and (name := values.name_in_main(obj)):
                 self.named[name] = obj
                 return NotImplemented
             reduced = super().reducer_override(obj)
-            is_code = issubclass(type(obj), (type, types.FunctionType)) and obj.__module__ != "builtins"
-            if is_code and reduced is not NotImplemented:
+            if reduced is not NotImplemented and _may_carry_globals(obj):
                 self.has_code = True
             return reduced
 

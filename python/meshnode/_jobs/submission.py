@@ -117,9 +117,9 @@ class Input(NamedTuple):
     key: bytes  # of the code in the job's items and results
 
 
-def encode(items: Iterable[Any]) -> Input:
-    """Returns the input of a new job."""
-    key = cipher.new_key()
+def encode(items: Iterable[Any], key: bytes | None = None) -> Input:
+    """Returns the input of a new job. Its key is new, unless the job must read what another has encrypted."""
+    key = key or cipher.new_key()
     encoder = records.Encoder(key)
 
     def lines() -> Iterator[bytes]:
