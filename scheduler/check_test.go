@@ -39,7 +39,8 @@ type journal struct {
 	arrivals  map[post]time.Time
 	cancelled bool
 	losses    []time.Time // when a node, its disk or a block was lost
-	echoes    int         // messages that nodes sent to themselves at echoedAt
+	lastLoss  blockLoss
+	echoes    int // messages that nodes sent to themselves at echoedAt
 	echoedAt  time.Time
 }
 
@@ -200,8 +201,12 @@ func (j *journal) reserved(n *simNode) {
 // finals checks R5 when a node records the job as final: enough running nodes hold every block. It
 // excuses losses that occurred while they were being asked.
 func (j *journal) finals(n *simNode, parts []protocol.CID, copies int) {
-	excused := j.lossesSince(n.s.now.Add(-timing.ReplyTimeout))
+	asked := n.s.now.Add(-timing.ReplyTimeout)
 	for _, c := range parts {
+		excused := j.lossesSince(asked)
+		if loss := j.lastLoss; loss.block == c && loss.at.After(asked) {
+			excused = max(excused, loss.copies)
+		}
 		held := 0
 		n.s.each(up, func(x *simNode) {
 			if x.disk.blocks[c] {

@@ -388,9 +388,21 @@ func loseUnread(s *sim) {
 func (s *sim) loseResult(c protocol.CID) {
 	s.note("lost", c)
 	s.seen.losses = append(s.seen.losses, s.now)
+	loss := blockLoss{block: c, at: s.now}
 	for _, id := range s.ids {
-		delete(s.nodes[id].disk.blocks, c)
+		if blocks := s.nodes[id].disk.blocks; blocks[c] {
+			loss.copies++
+			delete(blocks, c)
+		}
 	}
+	s.seen.lastLoss = loss
+}
+
+// blockLoss is the loss of all copies of a block at once.
+type blockLoss struct {
+	block  protocol.CID
+	copies int
+	at     time.Time
 }
 
 // cancel cancels the job from a node that knows it, possibly just as it ends.
