@@ -53,8 +53,10 @@ func TestNodesThatTakeTurnsKeepBothResults(t *testing.T) {
 	if _, note, _ := b.run("fs", "cat", "/file"); !strings.Contains(note, "waiting until") || time.Since(began) < 30*time.Second {
 		t.Errorf("a node that has started alone reads the tree after %v, and says %q", time.Since(began), note)
 	}
-	if _, note, _ := b.run("fs", "cat", "/file"); !strings.Contains(note, "the tree may be behind") {
-		t.Errorf("after its wait, the node says %q", note)
+	for _, verb := range []string{"cat", "ls"} {
+		if _, note, _ := b.run("fs", verb, "/file"); !strings.Contains(note, "the tree may be behind") {
+			t.Errorf("after the node's wait, %s says %q", verb, note)
+		}
 	}
 	second := finishOn(b)
 

@@ -200,6 +200,7 @@ func sendCanariesInOtherWays(t *testing.T, laptop *process, dir string) {
 // sendCanariesAsData gives the commands directories with credentials, and the arguments that a shell makes of a pattern.
 func sendCanariesAsData(t *testing.T, laptop *process, dir string) {
 	laptop.expect(dir, 1, "credentials.json may hold credentials", "put", ".", "/project")
+	laptop.expect(dir, 1, "credentials.json may hold credentials", "put", "credentials.json", "probe.sh", "/")
 	laptop.expect(dir, 1, "token.txt may hold credentials; the rest is stored as ", "add", "data")
 	laptop.expect(dir, 1, "token.txt may hold credentials; the rest is stored as ", "add", "--spread", "data")
 	laptop.expect(dir, 1, "token.txt may hold credentials; move", "run", "--map=exec:cat", "--in=data")

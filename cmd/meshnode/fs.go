@@ -49,10 +49,14 @@ meshnode fs get /data/logs copy`,
 // onTree simplifies the path errors of a command that works on the shared tree, and says if that may be behind.
 func onTree(run func(*invocation) error) func(*invocation) error {
 	return func(x *invocation) error {
-		if st, _ := x.node.Status(x.ctx); st.Behind != nil { // the command itself reports a node that does not answer
-			fmt.Fprintln(x.stderr, "meshnode: note: "+render.Behind(st.Behind))
-		}
+		noteBehind(x)
 		return pathcheck.Simplify(run(x))
+	}
+}
+
+func noteBehind(x *invocation) {
+	if st, _ := x.node.Status(x.ctx); st.Behind != nil { // the command itself reports a node that does not answer
+		fmt.Fprintln(x.stderr, "meshnode: note: "+render.Behind(st.Behind))
 	}
 }
 
@@ -176,6 +180,7 @@ ID, or its name. The CID of a folder is not accepted.`,
 		example: "meshnode fs ln bafybei... /data/words\nmeshnode fs ln JOB /results/2026-01",
 		args:    exactly(2, "a CID or a job, and a path"),
 		onNode: func(x *invocation) error {
+			noteBehind(x)
 			id, err := resolve.File(x.ctx, x.node, x.args[0])
 			if err != nil {
 				return err
@@ -250,6 +255,7 @@ meshnode fs restore. Given a CID, rm unpins it, as meshnode unpin does.`,
 		example: "meshnode fs rm -r /data/old\nmeshnode fs rm '/data/logs/*.tmp'\nmeshnode fs rm bafybei...",
 		args:    atLeast(1, "paths"),
 		onNode: func(x *invocation) error {
+			noteBehind(x)
 			paths, err := treeops.ExpandForRemoval(x.ctx, x.tree, x.args)
 			if err != nil {
 				return pathcheck.Simplify(err)

@@ -27,6 +27,7 @@ content, including pinned content without a path, as meshnode pins does.`,
 		json:    true,
 		onNode: func(x *invocation) error {
 			if !roots {
+				noteBehind(x)
 				return pathcheck.Simplify(listNames(x, long))
 			}
 			if len(x.args) > 1 {

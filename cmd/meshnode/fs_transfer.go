@@ -36,7 +36,7 @@ func newFSPut(a *app) *cobra.Command {
 DIR/. for a directory's contents. The command returns once the copies are stored, and warns
 if too few nodes have room. A file that does not fit on one node is spread over several.
 --force skips files with the same content, so it also resumes an interrupted upload.
-Credentials in a folder, such as .env, are left out, and the status is then 1.`,
+A credential, such as .env, is left out unless it is the only source, and the status is then 1.`,
 		example: "meshnode fs put photos /\nmeshnode fs put --force photos/. /photos\npg_dump db | meshnode fs put - /backup/db.sql",
 		args:    atLeast(2, "one or more local paths and a path in the tree"),
 		json:    true,
@@ -80,13 +80,18 @@ Credentials in a folder, such as .env, are left out, and the status is then 1.`,
 				if err := pathcheck.Exists(src); err != nil && !o.KeepLink { // a link may dangle
 					return err
 				}
-				if withheld, isWithheld := credfile.Check(src); inside[src] && isWithheld { // DIR/. does not name it
+				check := credfile.CheckTarget
+				if o.KeepLink {
+					check = credfile.Check
+				}
+				mayBeUnnamed := inside[src] || len(args) > 2 // it may come from DIR/. or a shell pattern
+				if withheld, isWithheld := check(src); isWithheld && mayBeUnnamed {
 					return meshfs.WithheldError(withheld)
 				}
 				done, err := x.tree.Put(x.ctx, src, dst, o, report)
 				addMoved(&all, done)
 				if errors.Is(err, fs.ErrExist) {
-					return cause.WithHint(pathcheck.Simplify(err), "nothing was changed; --force replaces files and resumes an interrupted put")
+					return cause.WithHint(pathcheck.Simplify(err), "it was not changed; --force replaces files and resumes an interrupted put")
 				}
 				if info, gone := os.Stat(src); err != nil && !errors.Is(err, node.ErrInput) &&
 					gone == nil && info.IsDir() && treeops.IsDir(x.ctx, x.tree, dst) {

@@ -69,7 +69,7 @@ func Download(ctx context.Context, t *localapi.Tree, name, to string, force bool
 	}
 	done, err := t.Get(ctx, name, to, force, moved)
 	if errors.Is(err, fs.ErrExist) {
-		return done, cause.WithHint(fmt.Errorf("%s: already exists", to), "nothing was changed; --force replaces files and resumes an interrupted get")
+		return done, cause.WithHint(fmt.Errorf("%s: already exists", to), "it was not changed; --force replaces files and resumes an interrupted get")
 	}
 	interrupted := err != nil && !errors.Is(err, node.ErrInput)
 	if interrupted && isLocalDir(to) {

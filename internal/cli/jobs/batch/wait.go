@@ -84,7 +84,9 @@ func wait(ctx context.Context, c *localapi.Client, s submitted, stdout, stderr i
 	stop()
 	w.preparations.Close()
 	if err == nil && !st.State.Ended() { // so that a following command finds the job ended
+		stop := lifetime.Start(ctx, func(ctx context.Context) { enter.NoteWaiting(ctx, c, id, w.note) })
 		st, err = c.Wait(ctx, id, nil)
+		stop()
 	}
 	if err == nil && len(w.finished) < len(job.Returns) {
 		err = w.finishStopped(ctx, id)

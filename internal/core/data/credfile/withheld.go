@@ -32,6 +32,16 @@ func Check(local string) (Withheld, bool) {
 	return Withheld{local, reason}, reason != ""
 }
 
+// CheckTarget is like [Check] for a path that is stored with the content that it leads to.
+func CheckTarget(local string) (Withheld, bool) {
+	info, err := os.Stat(local)
+	if err != nil { // storing it reports the error
+		return Withheld{}, false
+	}
+	reason := Reason(local, info)
+	return Withheld{local, reason}, reason != ""
+}
+
 // Below applies [Check] to everything below a path. It leaves unreadable entries to the caller's own walk, and so
 // fails only if ctx ends.
 func Below(ctx context.Context, path string) (found []Withheld, err error) {
@@ -84,12 +94,8 @@ func RefuseInputs(entries []Withheld) error {
 func RefuseMatches(paths []string) error {
 	var found []Withheld
 	for _, local := range paths {
-		info, err := os.Stat(local)
-		if err != nil { // sending it reports the error
-			continue
-		}
-		if reason := Reason(local, info); reason != "" {
-			found = append(found, Withheld{local, reason})
+		if withheld, isWithheld := CheckTarget(local); isWithheld {
+			found = append(found, withheld)
 		}
 	}
 	return RefuseInputs(found)

@@ -59,7 +59,7 @@ func (t *Tree) Put(ctx context.Context, local, name string, o api.PutOptions, pr
 // WithheldError returns the api.ErrInput of a put that has left out entries.
 func WithheldError(entries ...credfile.Withheld) error {
 	return cause.Reword(api.ErrInput, "left out what every member could read: "+credfile.List(entries)+
-		"; the rest is stored. To share such an entry, put it by its own name")
+		"; the rest is stored. To share such an entry, put it as the only source")
 }
 
 // upload is one call of Put.
