@@ -170,7 +170,8 @@ func runs(most int) int {
 	return 1
 }
 
-// TestDiskFillsInJob fills one of two disks during a job, which the other node then finishes.
+// TestDiskFillsInJob fills one of two disks during a job, which the other node then finishes. A job that wants
+// more copies would wait for space.
 func TestDiskFillsInJob(t *testing.T) {
 	m := newMachine(t)
 	m.smallDisk("b", "100m")
@@ -180,7 +181,7 @@ func TestDiskFillsInJob(t *testing.T) {
 	for range runs(20) {
 		free, want := func() {}, lines(t, m, 20_000)
 		got := a.during(func() { free = b.fill() }, "run", "--map", "exec:sleep 0.05; cat",
-			"--reduce", "exec:cat", "--split", "2KiB", "--in", filepath.Join(m.dir, "lines"))
+			"--reduce", "exec:cat", "--split", "2KiB", "--copies", "1", "--in", filepath.Join(m.dir, "lines"))
 		if got != want {
 			t.Errorf("the result has %d bytes, want %d", len(got), len(want))
 		}

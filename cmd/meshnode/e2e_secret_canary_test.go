@@ -177,7 +177,7 @@ func submitCanaryJobs(t *testing.T, laptop *process, dir string, flags ...string
 		wantProbe(t, laptop.expect(dir, 0, ".env", "submit", "--wait", flag, "--env=NAMED_TOKEN", "probe.sh"), "17")
 		wantProbe(t, laptop.expect(dir, 0, ".env", "each", flag, "sh probe.sh; : {}", ":::", "x"), "0")
 		laptop.expect(dir, 1, "the argument credentials.json", "submit", "--wait", flag, "probe.sh", "credentials.json")
-		laptop.expect(dir, 1, "the argument credentials.json", "each", flag, "sh probe.sh; : {}", ":::", "credentials.json")
+		laptop.expect(dir, 255, "the argument credentials.json", "each", flag, "sh probe.sh; : {}", ":::", "credentials.json")
 	}
 }
 
@@ -212,7 +212,7 @@ func sendCanariesAsData(t *testing.T, laptop *process, dir string) {
 	const refusal = "the argument data/token.txt may hold credentials"
 	laptop.expect(dir, 1, refusal, "submit", "--wait", "probe.sh", "data/rows.txt", "data/token.txt")
 	for _, flag := range []string{"--transfer", "--transferfile={}", "--keep-order"} {
-		laptop.expect(dir, 1, refusal, "each", flag, "--file=probe.sh", "sh probe.sh; : {}", ":::", "data/token.txt")
+		laptop.expect(dir, 255, refusal, "each", flag, "--file=probe.sh", "sh probe.sh; : {}", ":::", "data/token.txt")
 	}
 }
 
