@@ -25,7 +25,7 @@ func (m *Mesh) admit(p peer.ID, h *auth.Hello) error {
 		}
 	}
 	ancestors := m.roster.NumAncestors()
-	added, err := m.admitChain(p, h)
+	added, err := m.vouching.admit(p, h)
 	if err != nil {
 		m.log.Info("peer refused", "peer", p, "err", err)
 		return err

@@ -97,7 +97,7 @@ func (m *Mesh) Connect(ctx context.Context, addr string) error {
 	if info.ID == m.id.ID {
 		return ErrSelf
 	}
-	m.named.Store(info.ID, nil)
+	m.vouching.named.Store(info.ID, nil)
 	if err := m.dialer.Connect(ctx, info); err != nil {
 		return err
 	}

@@ -38,12 +38,12 @@ type Mesh struct {
 	log *slog.Logger
 	dir datadir.Dir
 
-	id      *auth.Identity
-	roster  *auth.Roster
-	tokens  *auth.TokenLog
-	gate    *auth.Gate
-	named   sync.Map // the set of peers that the user has passed to Connect
-	revoker *setsync.Syncer
+	id       *auth.Identity
+	roster   *auth.Roster
+	tokens   *auth.TokenLog
+	gate     *auth.Gate
+	vouching vouching
+	revoker  *setsync.Syncer
 
 	marks    *mark.Set
 	markSync *setsync.Syncer
@@ -117,6 +117,7 @@ func New(cfg Config) (*Mesh, error) {
 	}
 	m.roster.Clock = cfg.Clock
 	m.departures.mesh = m
+	m.vouching.mesh = m
 	m.departures.arrived.Store(time.Now().Unix())
 	m.view = view.New(id.ID, m.roster.IsMember)
 	m.view.Watch = cfg.Watch

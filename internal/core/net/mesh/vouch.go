@@ -3,6 +3,7 @@ package mesh
 import (
 	"context"
 	"errors"
+	"sync"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
@@ -13,30 +14,39 @@ import (
 // vouchTimeout bounds the questions about an unknown peer during its handshake.
 const vouchTimeout = 3 * time.Second
 
-// admitChain adds the chain in the hello of p to the roster. If p is unknown and its token has expired, another member must
+// vouching decides whether anyone has vouched for a peer whose token has expired.
+type vouching struct {
+	mesh  *Mesh
+	named sync.Map // the set of peers that the user has passed to Connect
+}
+
+// admit adds the chain in the hello of p to the roster. If p is unknown and its token has expired, another member must
 // know it; see auth.ErrUnvouched.
-func (m *Mesh) admitChain(p peer.ID, h *auth.Hello) (added bool, err error) {
-	added, err = m.roster.AdmitHello(p, h, m.isIntroduced(p), m.cfg.Clock())
+func (v *vouching) admit(p peer.ID, h *auth.Hello) (added bool, err error) {
+	m := v.mesh
+	added, err = m.roster.AdmitHello(p, h, v.isIntroduced(p), m.cfg.Clock())
 	unknown, isUnvouched := errors.AsType[*auth.UnvouchedError](err)
 	if !isUnvouched {
 		return added, err
 	}
-	m.askAbout(unknown.Member, h.Region)
-	return m.roster.AdmitHello(p, h, m.isIntroduced(p), m.cfg.Clock())
+	v.askAbout(unknown.Member, h.Region)
+	return m.roster.AdmitHello(p, h, v.isIntroduced(p), m.cfg.Clock())
 }
 
 // isIntroduced reports whether a member, this node's token or its user has named p. Only those fill the address book.
 //
 // A node that is joining knows no member yet, and any member may have to dial it. It takes each peer's word, unless it
 // advertises itself to strangers.
-func (m *Mesh) isIntroduced(p peer.ID) bool {
-	_, isNamedByUser := m.named.Load(p)
+func (v *vouching) isIntroduced(p peer.ID) bool {
+	m := v.mesh
+	_, isNamedByUser := v.named.Load(p)
 	takesAnyWord := m.isJoining() && !m.cfg.MDNS
 	return isNamedByUser || m.book.Has(p) || takesAnyWord
 }
 
 // askAbout fetches the chain of a member from a neighbor, or else from the region that the peer has named.
-func (m *Mesh) askAbout(member peer.ID, region string) {
+func (v *vouching) askAbout(member peer.ID, region string) {
+	m := v.mesh
 	ctx, cancel := context.WithTimeout(context.Background(), vouchTimeout)
 	defer cancel()
 	var err error
