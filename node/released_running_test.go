@@ -42,8 +42,8 @@ func TestReleasedRunningWork(t *testing.T) {
 		jobs[job.Name] = job.Job
 	}
 
+	t.Run("events", func(t *testing.T) { checkReleasedEvents(ctx, t, n) }) // before a collection erases their job
 	t.Run("joined file", func(t *testing.T) { checkReleasedJoinedFile(ctx, t, n, dir) })
-	t.Run("events", func(t *testing.T) { checkReleasedEvents(ctx, t, n) })
 	t.Run("checkpoint directory", func(t *testing.T) {
 		wantText(t, awaitResult(ctx, t, n, jobs["train"]), "resumed at step 4 with the saved weights\n")
 	})
