@@ -113,8 +113,7 @@ func newJobRemove(a *app) *cobra.Command {
 		use:   "rm [JOB...]",
 		short: "Remove ended jobs and free their space",
 		details: `A job's commands, variables, results, logs and inputs become garbage on all nodes, unless a
-path, a pin or another job needs them. Each node erases its garbage by itself, or at once
-with meshnode gc --all.
+path, a pin or another job needs them. Nodes erase it in time, or at once with gc --all.
 
 The job's submitter and any admin may remove it. Cancel a running job first. If one job
 cannot be removed, the others still are, and the exit status is 1.

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/cespare/xxhash/v2"
+
 	"github.com/meshnode/meshnode/internal/core/task"
 	"github.com/meshnode/meshnode/internal/core/task/program"
 	"github.com/meshnode/meshnode/internal/feature/subprocess"
@@ -43,6 +45,7 @@ func TestProgramsCannotChangeTheOutcome(t *testing.T) {
 {"item":1,"value":{"item":1,"error":"only a value"}}
 {"item":22,"error":"no"}
 `
+	ofItems := protocol.Fingerprint(xxhash.Sum64String(items))
 	outcomes := []struct {
 		name  string
 		pool  printingPool
@@ -52,7 +55,7 @@ func TestProgramsCannotChangeTheOutcome(t *testing.T) {
 		{name: "success"},
 		{name: "output that resembles items", pool: printingPool{stdout: items}},
 		{name: "failed commands", pool: printingPool{failedCommands: 2}, want: protocol.Outcome{FailedItems: 2}},
-		{name: "failed items", pool: printingPool{stdout: items}, items: 3, want: protocol.Outcome{FailedItems: 2}},
+		{name: "failed items", pool: printingPool{stdout: items}, items: 3, want: protocol.Outcome{FailedItems: 2, Output: ofItems}},
 		{name: "skipped input", pool: printingPool{err: &program.Error{Kind: protocol.FailExit, Code: 3}}, want: protocol.Outcome{Skipped: true}},
 	}
 	for _, tt := range outcomes {
