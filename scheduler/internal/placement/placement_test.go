@@ -67,6 +67,18 @@ func TestPlacementCopiesAndVerifies(t *testing.T) {
 	}
 }
 
+// TestFullNodeMakesNothingLost ends a placement at the reply of its only storing node, before the source has replied.
+func TestFullNodeMakesNothingLost(t *testing.T) {
+	ids := effecttest.Peers(2)
+	p := NewPlacement("key", []protocol.CID{someRoot}, 1, ids, ids[:1])
+	full := effecttest.HeldReply(asksOf(p.Tick(noon), effect.AskHeld)[ids[0]], 1, false)
+	full.Full = true
+	p.Answered(noon, full)
+	if r := p.Result(); !p.Ended() || !r.Full || len(r.Lost) > 0 {
+		t.Errorf("ended %v with %+v", p.Ended(), r)
+	}
+}
+
 func keysOf(m map[peer.ID]effect.Ask) func(func(peer.ID) bool) {
 	return func(yield func(peer.ID) bool) {
 		for id := range m {

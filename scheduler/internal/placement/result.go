@@ -18,10 +18,10 @@ type Made struct {
 
 // Placed is the outcome of a placement.
 type Placed struct {
-	Copies int       // the lowest number of copies of any root
-	Want   int       // the target, which is at most the number of live nodes
-	All    []peer.ID // the nodes that hold every root
-	Lost   []protocol.CID
+	Copies int            // the lowest number of copies of any root
+	Want   int            // the target, which is at most the number of live nodes
+	All    []peer.ID      // the nodes that hold every root
+	Lost   []protocol.CID // the roots that no node holds; none while some node may still answer
 	Lacks  protocol.CID   // the first root of Short, or the first that lacks a stationary copy
 	Short  []protocol.CID // all roots with too few copies, or without the stationary one that they need
 	Why    string         // the last error
@@ -60,6 +60,7 @@ func (p *Placement) Result() Placed {
 	out.Full = slices.ContainsFunc(p.order, func(n *placementNode) bool { return n.full })
 	out.Nodes = len(p.ids(func(n *placementNode) bool { return n.counts && !n.offline }))
 	sure := p.count(p.verified)
+	hasHeardAll := p.round > 0 && !slices.ContainsFunc(p.order, func(n *placementNode) bool { return n.open > 0 && n.seen == 0 })
 	for i, c := range p.roots {
 		out.Holders = append(out.Holders, p.ids(func(n *placementNode) bool { return n.usable() && p.verified(n, i) }))
 		holds := p.verified
@@ -75,7 +76,7 @@ func (p *Placement) Result() Placed {
 			out.Lacks = cmp.Or(out.Lacks, c)
 			out.Short = append(out.Short, c)
 		}
-		if p.round > 0 && !slices.ContainsFunc(p.order, func(n *placementNode) bool { return n.seen > 0 && n.holds[i] }) {
+		if hasHeardAll && !slices.ContainsFunc(p.order, func(n *placementNode) bool { return n.seen > 0 && n.holds[i] }) {
 			out.Lost = append(out.Lost, c)
 		}
 	}

@@ -132,9 +132,7 @@ func (s *Service) Replicate(ctx context.Context, p Placement) (scheduler.Placed,
 	first.subset = true
 	order := s.cluster.HolderRanking().LastKeeping(scheduler.Rank(p.Key, storing), p.Keep)
 	placed, err := s.replicateOn(ctx, first, order[:p.Copies])
-	// If the first nodes are full, the placement has ended without waiting for the answers of the others.
-	isAllLost := placed.Want > 0 && len(placed.Lost) == len(p.Roots)
-	if err != nil || placed.Reaches(p.Copies) || isAllLost {
+	if err != nil || placed.Reaches(p.Copies) || len(placed.Lost) == len(p.Roots) {
 		return placed, err
 	}
 	made := placed.Made
@@ -190,10 +188,10 @@ func PlacementError(p Placement, placed scheduler.Placed) error {
 		return cause.Mark(errors.New(text), storage.ErrFull)
 	case placed.Enough():
 		return nil
-	case placed.Want == 0 && placed.Full:
-		return cause.Mark(fmt.Errorf("no node has room for %s: %s", p.Roots[0], placed.Why), storage.ErrFull)
 	case len(placed.Lost) > 0:
 		return fmt.Errorf("%w: %s", api.ErrNotFound, placed.Lost[0])
+	case placed.Want == 0 && placed.Full:
+		return cause.Mark(fmt.Errorf("no node has room for %s: %s", p.Roots[0], placed.Why), storage.ErrFull)
 	case placed.Want == 0:
 		return fmt.Errorf("no copy of %s could be made: %s", p.Roots[0], placed.Why)
 	case placed.LacksStationary:
