@@ -112,7 +112,7 @@ func (f *finder) askRegions(ctx context.Context, job protocol.CID) *protocol.Job
 func (f *finder) ask(ctx context.Context, nodes []peer.ID, job protocol.CID, wait time.Duration) (best *protocol.JobState, answered int) {
 	knows := func(a *protocol.StatusAnswer) bool { return a.Status != nil && a.Status.Job == job }
 	suffices := func(a *protocol.StatusAnswer) bool { // a slower node may know better
-		return knows(a) && !mayBeVoid(a.Status) && !mayLackEnd(a.Status)
+		return knows(a) && !mayBeVoid(a.Status) && !mayLackEnd(a.Status) && !lacksReceipts(a.Status)
 	}
 	answers := cluster.AskAll(ctx, f.cluster, nodes, protocol.StatusCall, &protocol.JobRef{Job: job}, wait, suffices)
 	for _, a := range answers {
@@ -141,4 +141,9 @@ func (f *finder) serveStatus(ctx context.Context, from peer.ID, q *protocol.JobR
 		s, _ = f.ask(ctx, f.cluster.Alive(), q.Job, cluster.BroadcastWait)
 	}
 	return &protocol.StatusAnswer{Status: s}, nil
+}
+
+// lacksReceipts reports whether a view is that of a node which has learned of a job's result before all its receipts.
+func lacksReceipts(s *protocol.JobState) bool {
+	return s.State == protocol.StateFinal && s.Done < s.Total
 }

@@ -30,10 +30,7 @@ type finalJob struct {
 }
 
 // isSettled reports whether one coordinator's view shows a result that the others need not confirm.
-func isSettled(s *protocol.JobState) bool {
-	hasFailures := s.Voidable || s.Unwell > 0
-	return s.State == protocol.StateFinal && s.Removal == nil && !hasFailures
-}
+func isSettled(s *protocol.JobState) bool { return Succeeded(s) && s.Removal == nil }
 
 func (c *Client) rememberIfFinal(s protocol.JobState) bool {
 	if isSettled(&s) {

@@ -49,6 +49,22 @@ func TestWaitEndsOnlyIfJobIsForgotten(t *testing.T) {
 	}
 }
 
+// TestWaitCountsEveryTask waits on a coordinator that has learned of the job's result before some of its receipts.
+func TestWaitCountsEveryTask(t *testing.T) {
+	clustertest.Run(t, func(t *testing.T) {
+		lagging, whole := numbered(0, 1, 1, protocol.StateFinal, ""), numbered(0, 1, 1, protocol.StateFinal, "")
+		clients, mesh := startClients(t, nil, lagging, whole)
+		whole[0].Stewards = []peer.ID{mesh.Member(1).Cluster.ID(), mesh.Member(0).Cluster.ID()}
+		whole[0].Total, whole[0].Done = 10, 10
+		lagging[0] = whole[0]
+		lagging[0].Done = 7
+
+		if st, err := clients[0].Wait(t.Context(), jobtest.JobID(0), nil); err != nil || st.Done != st.Total {
+			t.Errorf("got %d of %d tasks, %v", st.Done, st.Total, err)
+		}
+	})
+}
+
 func TestWaitForMistakenJobFailsAtOnce(t *testing.T) {
 	clustertest.Run(t, func(t *testing.T) {
 		clients, mesh := startClients(t, nil, nil, nil)
