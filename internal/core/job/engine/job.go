@@ -2,6 +2,7 @@ package engine
 
 import (
 	"cmp"
+	"math/rand/v2"
 	"slices"
 	"time"
 
@@ -40,7 +41,7 @@ type job struct {
 	// acknowledges nothing of the job and claims no copy by its receipts.
 	unwritten []storage.Pair
 	unstored  []storage.Block // the results that are inlined in those records; they are written first
-	announced time.Time       // when its coordinators were last sent a digest
+	announced time.Time       // the next digest for its coordinators is due protocol.DigestEvery later
 	located   time.Time       // when the holders of its inputs were last looked up, or later if they need no lookup
 	viewIsOld bool            // a fact, such as its commit, may have changed its coordinators since setNodes
 	settling  bool
@@ -202,7 +203,10 @@ func (l *loop) loadJob(now time.Time, id protocol.CID, m *protocol.Manifest, sto
 	l.refreshIfStale(now)
 	j := l.newJob(now, id, m)
 	j.isHandedOver = why == forHandover
-	if why == forCommit || why == forHandover {
+	switch why {
+	case forCommit: // or the jobs of a batch would send all their digests at the same moments
+		j.announced = now.Add(rand.N(protocol.DigestEvery) - protocol.DigestEvery/2)
+	case forHandover:
 		j.announced = now
 	}
 
