@@ -61,7 +61,10 @@ func withRemovalMesh(t *testing.T, f func(t *testing.T, m *removalMesh)) {
 	}
 	simulate(t, cfg, func(t *testing.T, net *testnet.Net) {
 		m.Net, m.t, m.gate = net, t, make(chan struct{})
+		standIn := net.Node(newcomerNode).ID()
 		net.Kill(newcomerNode)
+		_, err := net.Node(serverNode).RemoveMember(t.Context(), standIn, node.RemoveOptions{}) // or it could hide a job from a drain
+		m.must(err)
 		net.Kill(serverNode) // so that the next token is the inviter's
 		m.restart(laptopNode, testnet.LoseDisk)
 		m.restart(serverNode, testnet.KeepDisk)
