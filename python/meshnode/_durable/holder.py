@@ -132,7 +132,8 @@ class _Holder:
         """Runs a call unless it has already taken effect, and returns once its effect is stored."""
         for known, last, reply in self._record.replies:
             if known == client and number <= last:
-                lost = "the call took effect, but its result was lost in a failover, since it was too large to keep"
+                why = "it was too large to keep" if reply is None else "another job's key has sealed it"
+                lost = f"the call took effect, but its result was lost in a failover, since {why}"
                 return record.open_reply(reply) or record.failed(MeshError(lost))
         call = _CALL.pack(client.encode(), number)
         if call == self._fatal[0]:  # it would probably crash again
