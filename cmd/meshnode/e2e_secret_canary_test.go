@@ -205,6 +205,8 @@ func sendCanariesAsData(t *testing.T, laptop *process, dir string) {
 	laptop.expect(dir, 1, "token.txt may hold credentials; the rest is stored as ", "add", "--spread", "data")
 	laptop.expect(dir, 1, "token.txt may hold credentials; move", "run", "--map=exec:cat", "--in=data")
 	laptop.expect(dir, 1, "token.txt may hold credentials; move", "sort", "data")
+	laptop.expect(dir, 1, "token.txt may hold credentials; move", "run", "--map=exec:cat", "--in", "data/rows.txt", "data/token.txt")
+	laptop.expect(dir, 1, "token.txt may hold credentials; move", "sort", "data/rows.txt", "data/token.txt")
 	if out := laptop.expect(dir, 0, "", "sort", "--csv", "-k", "n", "table"); out != "n\n1\n2" { // it reads no hidden file
 		t.Errorf("the sorted table is %q", out)
 	}

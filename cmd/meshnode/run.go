@@ -97,6 +97,9 @@ func (o *runOptions) describe(x *invocation) error {
 		return x.usage(err)
 	}
 	args := o.in.join(x.args)
+	if err := input.RefuseCredentials(o.Spec.Inputs); err != nil {
+		return err
+	}
 	if o.jobFile != "" {
 		args = append(args, o.jobFile)
 	}

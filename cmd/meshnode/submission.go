@@ -99,7 +99,7 @@ func (o *filterOptions) commonFlags(cmd *cobra.Command) {
 // runOver verifies the inputs and the output, calls plan to build the job, and runs it. With lines, the
 // inputs are compared as bytes.
 func (o *filterOptions) runOver(x *invocation, lines bool, plan func(*invocation) error) error {
-	err := checkEach(o.inputs, input.Check)
+	err := cmp.Or(checkEach(o.inputs, input.Check), input.RefuseCredentials(o.inputs))
 	if err == nil && lines {
 		err = input.CheckEncoding(o.inputs)
 	}

@@ -20,6 +20,7 @@ import (
 	"github.com/meshnode/meshnode/internal/base/shellword"
 	"github.com/meshnode/meshnode/internal/cli/args/pathcheck"
 	"github.com/meshnode/meshnode/internal/cli/args/resolve"
+	"github.com/meshnode/meshnode/internal/core/data/credfile"
 	"github.com/meshnode/meshnode/internal/core/data/meshfs/treewalk"
 	"github.com/meshnode/meshnode/internal/server/localapi"
 )
@@ -41,6 +42,14 @@ func Check(in string) error {
 		return cause.WithHint(err, "this is a local path; for the shared tree, write "+shellword.Quote(api.TreePrefix+in))
 	}
 	return err
+}
+
+// RefuseCredentials fails for a credential among several inputs, because a shell may have made them from a pattern.
+func RefuseCredentials(inputs []string) error {
+	if len(inputs) < 2 {
+		return nil
+	}
+	return credfile.RefuseMatches(inputs)
 }
 
 // CheckEncoding rejects local files with a UTF-16 or UTF-32 byte-order mark. Like their Unix

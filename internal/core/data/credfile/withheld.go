@@ -87,7 +87,7 @@ func RefuseInputs(entries []Withheld) error {
 		return nil
 	}
 	return fmt.Errorf("%w: every member could read the job's input, and %s; move such an entry elsewhere, "+
-		"or name each file that the job is to read", api.ErrInput, List(entries))
+		"or share it on purpose with meshnode put and read it from the tree", api.ErrInput, List(entries))
 }
 
 // RefuseMatches is like [RefuseInputs] for the paths that a pattern or a directory has selected. It follows links.
