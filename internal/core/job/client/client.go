@@ -73,7 +73,7 @@ func New(cfg Config) *Client {
 	c := &Client{cluster: cfg.Cluster, store: cfg.Store, replicas: cfg.Replicas, local: cfg.Local, group: cfg.Group, log: cfg.Logger}
 	c.deleteEntries = cfg.DeleteEntries
 	c.crowd.polls = semaphore.NewWeighted(maxPolls)
-	c.finder = &finder{cluster: cfg.Cluster, local: cfg.Local, log: cfg.Logger}
+	c.finder = &finder{cluster: cfg.Cluster, local: cfg.Local, log: cfg.Logger, seen: newSeenContests()}
 	c.lister = &lister{cluster: cfg.Cluster, local: cfg.Local, group: cfg.Group, started: time.Now()}
 	rpc.Handle(cfg.Cluster.Wire, protocol.StatusCall, c.finder.serveStatus)
 	rpc.Handle(cfg.Cluster.Wire, protocol.JobsCall, c.lister.serveJobs)

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 
+	lru "github.com/hashicorp/golang-lru/v2"
+
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/fanout"
 	"github.com/meshnode/meshnode/protocol"
@@ -13,6 +15,9 @@ import (
 // maxBasisDepth bounds the chain of dependencies that a job's result is checked against. A script gets the files of
 // as many.
 const maxBasisDepth = 16
+
+// maxSeenContests bounds the jobs in seenContests.
+const maxSeenContests = 1024
 
 // joinContests returns the successes and the choices that either of two views has. The nodes of two sides that have
 // just met may each know only their own success.
@@ -32,6 +37,30 @@ func joinContests(views ...*protocol.JobState) (c protocol.Contest) {
 		}
 	}
 	return c
+}
+
+// seenContests remembers the conflicts that this node has found by comparing views. The coordinators need a moment to
+// exchange their successes, and one of them alone would meanwhile make the job succeed again. It is safe for concurrent use.
+type seenContests struct {
+	byJob *lru.Cache[protocol.CID, protocol.Contest]
+}
+
+func newSeenContests() seenContests {
+	byJob, _ := lru.New[protocol.CID, protocol.Contest](maxSeenContests) // it fails only for a size below 1
+	return seenContests{byJob}
+}
+
+func (seen seenContests) has(job protocol.CID) bool { return seen.byJob.Contains(job) }
+
+// join returns a view with what was seen earlier, and remembers its contest.
+func (seen seenContests) join(s protocol.JobState) *protocol.JobState {
+	if earlier, ok := seen.byJob.Get(s.Job); ok {
+		s.SetContest(joinContests(&s, &protocol.JobState{Contest: earlier}))
+	}
+	if !s.Contest.IsZero() {
+		seen.byJob.Add(s.Job, s.Contest)
+	}
+	return &s
 }
 
 // CheckBasis returns the state of a job as its readers must see it. It withholds the result of a script that has started

@@ -22,6 +22,7 @@ type finder struct {
 	cluster *cluster.Cluster
 	local   Local
 	log     *slog.Logger
+	seen    seenContests
 
 	mu      sync.Mutex
 	regions map[protocol.CID]string // of remote jobs that were queried here
@@ -119,6 +120,9 @@ func (f *finder) ask(ctx context.Context, nodes []peer.ID, job protocol.CID, wai
 		if knows(a) {
 			best = merge(best, a.Status)
 		}
+	}
+	if best != nil {
+		best = f.seen.join(*best)
 	}
 	return best, len(answers)
 }

@@ -30,10 +30,12 @@ type finalJob struct {
 }
 
 // isSettled reports whether one coordinator's view shows a result that the others need not confirm.
-func isSettled(s *protocol.JobState) bool { return Succeeded(s) && s.Removal == nil }
+func (c *Client) isSettled(s *protocol.JobState) bool {
+	return Succeeded(s) && s.Removal == nil && !c.finder.seen.has(s.Job)
+}
 
 func (c *Client) rememberIfFinal(s protocol.JobState) bool {
-	if isSettled(&s) {
+	if c.isSettled(&s) {
 		c.lastFinal.Store(&finalJob{s, time.Now()})
 		return true
 	}

@@ -88,7 +88,7 @@ func (t *Tracker) follow(ctx context.Context, showsProgress bool) error {
 	knowsEnough := !showsProgress || s.Stewards[0] == t.client.cluster.ID()
 	hasAskedLately := time.Since(t.asked) < askEvery+restsPerQuery*t.client.crowd.rest()
 	mayKeepWaiting := !s.State.Ended() && knowsEnough && hasAskedLately
-	if !mayKeepWaiting && !isSettled(s) {
+	if !mayKeepWaiting && !t.client.isSettled(s) {
 		return t.Refresh(ctx)
 	}
 	t.setLocal(*s)
