@@ -152,6 +152,8 @@ type fullError struct{ why string }
 
 func (e fullError) Error() string { return "the job was not accepted: " + e.why }
 
+const oneCopyRefusal = "only one node has room for the job, and its loss would lose the job; free some space"
+
 // deliver checks that a new job can run, and commits it.
 func (s *Service) deliver(ctx context.Context, m *protocol.Manifest, doc []byte) (protocol.CID, error) {
 	if m.Policy.WaitForNode {
@@ -228,6 +230,7 @@ func commit(ctx context.Context, c *cluster.Cluster, replicas *replica.Service, 
 	var full atomic.Pointer[fullError] // the refusal of a coordinator that has no room
 	var mayHaveAccepted atomic.Int64   // the coordinators that were asked, and have not refused in that way
 	var pause atomic.Int64             // that a coordinator which is behind has asked for
+	var hasOneCopy atomic.Bool         // that says more than the refusal of a full node that is asked next
 	err = c.Wire.Drive(ctx, rpc.Hedged{Hedge: h}, func(ctx context.Context, a scheduler.Ask) (scheduler.Reply, error) {
 		mayHaveAccepted.Add(1)
 		answer, err := rpc.Ask(ctx, c.Wire, a.To, protocol.SubmitCall, q, rpc.HoldWait)
@@ -243,7 +246,8 @@ func commit(ctx context.Context, c *cluster.Cluster, replicas *replica.Service, 
 		}
 		needsTwo := m.Copies > 1 && len(c.Storing()) > 1 && !m.Early // the user of an early job waits for it
 		if err == nil && answer.Copies == 1 && needsTwo {
-			return scheduler.Reply{}, rpc.RemoteError("only one node has room for the job, and its loss would lose the job; free some space")
+			hasOneCopy.Store(true)
+			return scheduler.Reply{}, rpc.RemoteError(oneCopyRefusal)
 		}
 		if err == nil {
 			pause.Store(int64(answer.Pause))
@@ -260,6 +264,8 @@ func commit(ctx context.Context, c *cluster.Cluster, replicas *replica.Service, 
 		return unconfirmedError{context.Cause(ctx)}
 	case full.Load() != nil && mayHaveAccepted.Load() == 0:
 		return *full.Load()
+	case hasOneCopy.Load():
+		return unconfirmedError{errors.New(oneCopyRefusal)}
 	}
 	if h.Why() == "" { // none was left to ask
 		return errNoCoordinator(c)
