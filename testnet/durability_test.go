@@ -4,9 +4,11 @@ package testnet_test
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/node"
@@ -82,6 +84,30 @@ func TestOneNodeWithoutRoom(t *testing.T) {
 	if _, err := net.Node(0).Result(ctx, job, &out); err != nil || out.String() != want || st.Copies != 1 {
 		t.Errorf("%d bytes of %d with %d copies: %v", out.Len(), len(want), st.Copies, err)
 	}
+}
+
+// TestNoJobHasOnlyFullCoordinators submits jobs of which two in three would rank a full node as their only coordinator.
+func TestNoJobHasOnlyFullCoordinators(t *testing.T) {
+	t.Parallel()
+	cfg := testnet.Config{Nodes: 3, Funcs: map[string]node.Func{"copy": copyFunc}, Quotas: map[int]int64{1: 1, 2: 1}}
+	simulate(t, cfg, func(t *testing.T, net *testnet.Net) {
+		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
+		defer cancel()
+		input, want, split := numbers(t, 2)
+		spec := node.JobSpec{Map: function("copy"), Inputs: []string{input}, Split: split, Copies: 1}
+		if job, err := net.Node(0).Submit(ctx, spec, nil); err == nil { // the nodes may not have reported yet
+			finish(t, ctx, net.Node(0), job)
+		} else if !strings.Contains(err.Error(), "would coordinate it are full") {
+			t.Error(err)
+		}
+
+		time.Sleep(10 * time.Second)
+		for range 8 {
+			if got, _ := finish(t, ctx, net.Node(0), mustSubmit(t, ctx, net.Node(0), spec)); got != want {
+				t.Errorf("the result is %q, want %q", got, want)
+			}
+		}
+	})
 }
 
 func TestFullNodeFollowsAJob(t *testing.T) {

@@ -144,8 +144,8 @@ func (b *builder) build(ctx context.Context) (m *protocol.Manifest, doc []byte, 
 	}
 	m.Stored = b.storedInputs(*m)
 	b.decideStart(ctx, m)
-	if doc, err = b.Cluster.Seen.SignManifest(*m, b.Cluster.Key()); err != nil {
-		return nil, nil, fmt.Errorf("%w: %w", api.ErrInput, err)
+	if doc, err = b.sign(m); err != nil {
+		return nil, nil, err
 	}
 	return m, doc, nil
 }

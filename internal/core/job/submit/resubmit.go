@@ -51,9 +51,9 @@ func (s *Service) Resubmit(ctx context.Context, m protocol.Manifest) (protocol.C
 	if err := s.bind(ctx, hold, &m, secrets); err != nil {
 		return "", err
 	}
-	doc, err := s.Cluster.Seen.SignManifest(m, s.Cluster.Key())
+	doc, err := s.sign(&m)
 	if err != nil {
-		return "", fmt.Errorf("%w: %w", api.ErrInput, err)
+		return "", err
 	}
 	return s.deliverOrCancel(ctx, &m, doc)
 }

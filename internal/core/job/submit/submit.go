@@ -226,14 +226,22 @@ func commit(ctx context.Context, c *cluster.Cluster, replicas *replica.Service, 
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	q, candidates := &protocol.Submit{Manifest: doc, Sent: inline, InputCopies: inputCopies}, m.Copies+replica.MaxHoldFailures
-	h := scheduler.NewHedge(1, c.PortableCoordinators().Stewards(protocol.JobID(doc), candidates, c.Storing()), candidates)
+	ranked := c.PortableCoordinators().Stewards(protocol.JobID(doc), candidates, c.Storing())
+	h := scheduler.NewHedge(1, ranked, candidates)
+	var fullCoordinators atomic.Int64  // of the first m.Copies candidates
 	var full atomic.Pointer[fullError] // the refusal of a coordinator that has no room
 	var mayHaveAccepted atomic.Int64   // the coordinators that were asked, and have not refused in that way
 	var pause atomic.Int64             // that a coordinator which is behind has asked for
 	var hasOneCopy atomic.Bool         // that says more than the refusal of a full node that is asked next
 	err = c.Wire.Drive(ctx, rpc.Hedged{Hedge: h}, func(ctx context.Context, a scheduler.Ask) (scheduler.Reply, error) {
+		if !m.Early && fullCoordinators.Load() == int64(m.Copies) { // their last load reports did not show it; see sign
+			return scheduler.Reply{}, rpc.RemoteError("the nodes that would coordinate it are full; try again, or free some space")
+		}
 		mayHaveAccepted.Add(1)
 		answer, err := rpc.Ask(ctx, c.Wire, a.To, protocol.SubmitCall, q, rpc.HoldWait)
+		if err != nil && rpc.ReplyOf(answer).Full && slices.Index(ranked, a.To) < m.Copies {
+			fullCoordinators.Add(1)
+		}
 		if answer != nil && answer.AtLimit {
 			full.Store(&fullError{answer.Error})
 			mayHaveAccepted.Add(-1)
