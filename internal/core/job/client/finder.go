@@ -112,9 +112,7 @@ func (f *finder) askRegions(ctx context.Context, job protocol.CID) *protocol.Job
 // ask returns the merged state of a job on some nodes, or nil, and the number that responded.
 func (f *finder) ask(ctx context.Context, nodes []peer.ID, job protocol.CID, wait time.Duration) (best *protocol.JobState, answered int) {
 	knows := func(a *protocol.StatusAnswer) bool { return a.Status != nil && a.Status.Job == job }
-	suffices := func(a *protocol.StatusAnswer) bool { // a slower node may know better
-		return knows(a) && !mayBeVoid(a.Status) && !mayLackEnd(a.Status) && !lacksReceipts(a.Status)
-	}
+	suffices := func(a *protocol.StatusAnswer) bool { return knows(a) && !mayBeBehind(a.Status) }
 	answers := cluster.AskAll(ctx, f.cluster, nodes, protocol.StatusCall, &protocol.JobRef{Job: job}, wait, suffices)
 	for _, a := range answers {
 		if knows(a) {
@@ -126,6 +124,9 @@ func (f *finder) ask(ctx context.Context, nodes []peer.ID, job protocol.CID, wai
 	}
 	return best, len(answers)
 }
+
+// mayBeBehind reports whether a view is worth comparing with those of slower nodes.
+func mayBeBehind(s *protocol.JobState) bool { return mayBeVoid(s) || mayLackEnd(s) || lacksReceipts(s) }
 
 // mayLackEnd reports whether a view may be that of a node which has learned of a job's removal, but not of its end.
 func mayLackEnd(s *protocol.JobState) bool { return s.Removal != nil && !Succeeded(s) }
