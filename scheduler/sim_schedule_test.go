@@ -7,8 +7,6 @@ import (
 	"time"
 	_ "time/tzdata"
 
-	"github.com/libp2p/go-libp2p/core/peer"
-
 	"github.com/meshnode/meshnode/internal/testkit/needs"
 	"github.com/meshnode/meshnode/internal/testkit/replay"
 	"github.com/meshnode/meshnode/protocol"
@@ -288,7 +286,7 @@ func (y *year) joinFirst() {
 	n := y.nodes[y.ids[y.size]]
 	delete(y.nodes, n.id)
 	for i := 0; Rank(string(y.job), y.ids)[0] != n.id; i++ {
-		n.id = n.id[:2] + peer.ID(fmt.Sprintf("%c%c", 'a'+i/26, 'a'+i%26))
+		n.id = simID(len(y.ids) + i)
 		y.ids[y.size] = n.id
 	}
 	y.nodes[n.id] = n
