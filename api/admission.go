@@ -61,6 +61,8 @@ type Removed struct {
 	Jobs []OrphanedJob `json:"jobs,omitempty"`
 	// JobsError says why Jobs may be incomplete.
 	JobsError string `json:"jobs_error,omitempty"`
+	// Keys is nil unless the removal has left the voters without a quorum.
+	Keys *KeyRecovery `json:"keys,omitempty"`
 }
 
 // OrphanedJob is a job whose submitter has been removed.

@@ -73,6 +73,8 @@ type DrainStatus struct {
 	Uncommitted int `json:"uncommitted,omitempty"`
 	// Stranded counts the durable actors that lack a majority of their replicas without this node.
 	Stranded int `json:"stranded,omitempty"`
+	// VoteKept says why the keys of the region still depend on this node, or is "".
+	VoteKept string `json:"vote_kept,omitempty"`
 	// Blocked is set if the drain leaves jobs waiting for this node. That does not make it fail.
 	Blocked *BlockedJobs `json:"blocked,omitempty"`
 	// KeysUnchecked is the reason that the drain may have missed a job whose key it must pass on, or "".
@@ -102,6 +104,8 @@ func (s *DrainStatus) Undone() string {
 		return fmt.Sprintf("durable actors that cannot run without this node: %d; their state did not move: %s", s.Stranded, s.Why)
 	case s.Stranded > 0:
 		return fmt.Sprintf("durable actors that cannot run without this node: %d", s.Stranded)
+	case s.VoteKept != "":
+		return s.VoteKept
 	case s.KeysUnchecked != "":
 		return "this node may have the only key to the variables of some job: " + s.KeysUnchecked
 	}

@@ -39,6 +39,7 @@ type Status struct {
 
 	// Behind is nil unless the node may lack changes to the tree.
 	Behind *Behind `json:"behind,omitempty"`
+	Voters Voters  `json:"voters"`
 
 	// Twin is another running node with this one's identity, as after its directory was copied. It is
 	// normally nil.

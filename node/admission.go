@@ -78,11 +78,12 @@ type Removed = api.Removed
 // from then on. Its jobs go on unless it was compromised, and the result lists them. RemoveMember fails with
 // ErrNotAdmin, with ErrInput for this node or a non-member, and with ErrRemoved if the member was already removed.
 func (n *Node) RemoveMember(ctx context.Context, id peer.ID, o RemoveOptions) (Removed, error) {
-	members := n.removedMembers()
+	members, recovery := n.removedMembers(), n.core.Keys.Recovery(ctx)
 	r, err := removalResult(n.core.Mesh.Remove(ctx, id, o.Compromised, o.WithInvited))
 	if err != nil {
 		return r, err
 	}
+	r.Keys = recovery()
 	members = append(slices.DeleteFunc(n.removedMembers(), func(m peer.ID) bool { return slices.Contains(members, m) }), id)
 	query := JobQuery{States: []string{jobquery.Open}}
 	if len(members) == 1 { // which spares a list of the others' backlog

@@ -99,6 +99,7 @@ func (n *Node) askMembers(ctx context.Context, f *checkup.Facts) checkup.Incompl
 	wg.Go(func() { f.Actors, allActors = n.features.actors.Unavailable(ctx) })
 	wg.Go(func() { f.Short, allCopies = n.core.Short(ctx) })
 	wg.Go(func() { f.SharedDisks = n.core.Cluster.SharedDisks(ctx) })
+	wg.Go(func() { f.Voters = n.core.Keys.Examine(ctx) })
 	wg.Go(func() { f.Exposure = n.Exposure(ctx) })
 	if len(n.core.Cluster.Marks().Portables()) > 0 {
 		wg.Go(func() { f.PortableActors = n.features.actors.Needing(ctx, n.core.Cluster.Portable) })

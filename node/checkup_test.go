@@ -49,7 +49,7 @@ func TestCheckupDoesNotTakeSilenceForHealth(t *testing.T) {
 	joinBare(t, n, "store")
 	waitFor(t, "the peer is alive", func() bool { return len(n.core.Cluster.Storing()) == 2 })
 	got := n.Checkup(t.Context())
-	for _, check := range []string{"jobs", "copies", "actors", "clock"} {
+	for _, check := range []string{"jobs", "copies", "clock"} {
 		wantFinding(t, got, check, LevelWarn, "incomplete")
 		if slices.ContainsFunc(got, func(f Finding) bool { return f.Check == check && f.Level == LevelOK }) {
 			t.Errorf("the check %s is also reported as OK", check)

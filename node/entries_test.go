@@ -13,7 +13,7 @@ import (
 func (h *bareMember) entry(t *testing.T, key string, at time.Time, signer crypto.PrivKey) protocol.Signed {
 	t.Helper()
 	e := &protocol.Entry{
-		Space: protocol.SpaceValues, Key: key, Value: []byte("hostile"), Stamp: protocol.Stamp{At: at.UnixMicro(), By: h.ID()},
+		Space: protocol.SpacePins, Key: key, Value: []byte("hostile"), Stamp: protocol.Stamp{At: at.UnixMicro(), By: h.ID()},
 	}
 	signed, err := protocol.SignEntry(e, signer)
 	if err != nil {
@@ -27,9 +27,6 @@ func (h *bareMember) entry(t *testing.T, key string, at time.Time, signer crypto
 func TestInvalidEntriesAreRefused(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, nil, Config{})
-	if _, err := n.KV().Put(t.Context(), "k", []byte("honest")); err != nil {
-		t.Fatal(err)
-	}
 	writer, worker := joinBare(t, n, protocol.RoleSubmit), joinBare(t, n, protocol.RoleWork) // neither stores data
 	other, _, err := crypto.GenerateEd25519Key(nil)
 	if err != nil {
@@ -55,19 +52,19 @@ func TestInvalidEntriesAreRefused(t *testing.T) {
 	}
 	ahead := protocol.Stamp{At: now.AddDate(200, 0, 0).UnixMicro(), By: writer.ID()}
 	if a := ask(t, writer, protocol.PromiseCall,
-		&protocol.Promise{Name: protocol.EntryName{Space: protocol.SpaceValues, Key: "k"}, Ballot: ahead}); a.Error == "" {
+		&protocol.Promise{Name: protocol.EntryName{Space: protocol.SpacePins, Key: "k"}, Ballot: ahead}); a.Error == "" {
 		t.Error("a ballot from the future is promised")
 	}
 	for _, over := range []bool{false, true} {
 		theirs := protocol.Promise{
-			Name: protocol.EntryName{Space: protocol.SpaceValues, Key: "k"}, Ballot: protocol.Stamp{At: now.UnixMicro(), By: n.ID()}, Over: over,
+			Name: protocol.EntryName{Space: protocol.SpacePins, Key: "k"}, Ballot: protocol.Stamp{At: now.UnixMicro(), By: n.ID()}, Over: over,
 		}
 		if a := ask(t, writer, protocol.PromiseCall, &theirs); a.Error == "" {
 			t.Errorf("a ballot of another member is promised, or freed (%v)", over)
 		}
 	}
-	if v, err := n.KV().Get(t.Context(), "k"); err != nil || string(v.Value) != "honest" {
-		t.Errorf("the value is %q, %v", v.Value, err)
+	if keys := n.EntriesHere(protocol.SpacePins); len(keys) > 0 {
+		t.Errorf("the node stores %q", keys)
 	}
 	// A valid entry from the same member is accepted.
 	if a := ask(t, writer, protocol.KeepCall, &protocol.Keep{Entries: []protocol.Signed{writer.entry(t, "own", now, writer.Key())}}); a.Error != "" {

@@ -106,7 +106,7 @@ func (fs *featureSet) addFeatures() error {
 	fs.commands = fs.newCommands()
 	fs.access = access.New(c, fs.cfg.NoAccess)
 	fs.watcher = &watch.Watcher{Finder: fs.access.Finder}
-	fs.actors = &actors.Monitor{Keys: c.Entries, Registers: c.Registers}
+	fs.actors = &actors.Monitor{Keys: c.Keys, Registers: c.Registers}
 	fs.ipfs = &ipfs.Bridge{Store: c.Store, Replicas: c.Replicas, Content: c.Content, Logger: c.Config.Logger}
 	c.Add(core.Feature{Close: fs.stopChildren})
 	restart.Attach(fs.cfg.Restart, c, fs.commands)

@@ -24,7 +24,7 @@ func (c Config) faults() Faults {
 //
 // Deprecated: This is a test hook. Use the Kill method of testnet.Net.
 func (n *Node) Kill() {
-	n.core.Mesh.Kill()
+	n.core.Kill()
 	_ = n.Close()
 }
 

@@ -23,6 +23,9 @@ const (
 	// LevelChoices is the lowest level at which a node follows a Resolved fact.
 	LevelChoices Level = 4
 
+	// LevelVoters is the lowest level at which a node keeps keys on voters.
+	LevelVoters Level = 4
+
 	// CurrentLevel is that of this release. Every member has at least level 3, which is that of 0.6.0.
 	CurrentLevel Level = 4
 )

@@ -24,10 +24,11 @@ import (
 //     would drop.
 //   - Format 5 may keep the leaves of a file joined, where earlier releases would not find them.
 //   - Format 6 has a catalog of its jobs, which earlier releases would leave outdated.
+//   - Format 7 moves keys and locks from the entries to rows of their own, where earlier releases would not find them.
 
 const (
 	formatKey = "format"
-	format    = 6
+	format    = 7
 	// witnessKey is where format 1 releases save their counts on a clean shutdown. They delete or
 	// overwrite it when they open the store. If it still matches the copy in formatKey, no such
 	// release has run since and added content that has no root.

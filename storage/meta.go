@@ -9,7 +9,7 @@ import (
 )
 
 // The first byte of a database key selects its key space: the caller's metadata, the store's own
-// metadata, completeness marks, leases, small blocks, entries, or records of block files and losses.
+// metadata, completeness marks, leases, small blocks, entries, keys, or records of block files and losses.
 const (
 	userSpace     = 'u'
 	internalSpace = 'i'
@@ -18,6 +18,7 @@ const (
 	smallSpace    = 'b' // blocks that are too small for files of their own
 	entrySpace    = 'e' // entries, by space and key
 	bucketSpace   = 'f' // their versions, by bucket
+	rowSpace      = 'k' // see Keys
 	fileSpace     = 'r' // the records of block files
 	lostSpace     = 'm' // see Integrity.Lost
 )

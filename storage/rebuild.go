@@ -56,7 +56,7 @@ func Rebuild(dir string) (aside string, err error) {
 		return "", fmt.Errorf("rebuilding the database in %s: %w", dir, err)
 	}
 	aside = filepath.Join(dir, damagedDir, fmt.Sprintf("%s-%d", metaDir, time.Now().Unix()))
-	err = errors.Join(os.RemoveAll(fresh), os.MkdirAll(filepath.Dir(aside), 0o700))
+	err = errors.Join(os.RemoveAll(fresh), os.MkdirAll(filepath.Dir(aside), 0o700), os.RemoveAll(filepath.Join(dir, seatFile)))
 	if err == nil {
 		err = salvage(old, fresh)
 	}

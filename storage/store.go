@@ -57,6 +57,7 @@ type Store struct {
 	ballast      *ballast
 	repairedLogs []Mended // set by open
 	unclean      bool     // set by open
+	volatile     bool     // set by open
 
 	entries   *Entries
 	integrity *Integrity
@@ -131,6 +132,7 @@ func openOn(disk vfs.FS, cfg Config) (*Store, error) {
 }
 
 func (s *Store) open(volatile bool) error {
+	s.volatile = volatile
 	if err := os.MkdirAll(s.dir, 0o700); err != nil {
 		return err
 	}

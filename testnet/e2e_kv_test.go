@@ -3,11 +3,11 @@
 package testnet_test
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -15,12 +15,10 @@ import (
 	"github.com/anishathalye/porcupine"
 
 	"github.com/meshnode/meshnode/node"
-	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/testnet"
 )
 
-// TestValuesSurviveDeaths repeatedly kills two nodes at once. The survivors re-replicate the values
-// between rounds.
+// TestValuesSurviveDeaths repeatedly kills two voters at once. Other nodes replace them between rounds.
 func TestValuesSurviveDeaths(t *testing.T) {
 	t.Parallel()
 	net, ctx := start(t, testnet.Config{Nodes: 9})
@@ -31,52 +29,70 @@ func TestValuesSurviveDeaths(t *testing.T) {
 		}
 	}
 	for round := range 3 {
-		net.Kill(2 * round)
-		net.Kill(2*round + 1)
-		converge(t, net)
-		reader := net.Node(8 - round%2).KV()
+		voters := awaitVoters(t, net)
+		net.Kill(voters[0])
+		net.Kill(voters[1])
+		reader := net.Node(net.Alive()[round]).KV()
 		for i := range keys {
 			if v, err := reader.Get(ctx, fmt.Sprint("key ", i)); err != nil || string(v.Value) != fmt.Sprint(i) {
 				t.Fatalf("after %d deaths, key %d is %+v, %v", 2*round+2, i, v, err)
 			}
 		}
-		awaitKeyReplicas(t, ctx, net, keys)
 	}
 }
 
-// awaitKeyReplicas waits until each key is stored on three live nodes, or on all if there are
-// fewer.
-func awaitKeyReplicas(t *testing.T, ctx context.Context, net *testnet.Net, keys int) {
+// awaitVoters waits until all live nodes name the same five live voters, or all of them if they are fewer. It returns
+// them in their order.
+func awaitVoters(t *testing.T, net *testnet.Net) (voters []int) {
 	t.Helper()
-	deadline := time.Now().Add(40 * time.Second)
-	for {
-		copies, live := map[string]int{}, 0
-		for i, s := range net.States() {
-			if s.Life != testnet.Running {
-				continue
-			}
-			live++
-			//lint:ignore SA1019 the test counts the replicas on each node
-			for _, key := range net.Node(i).EntriesHere(protocol.SpaceValues) {
-				copies[key]++
+	for deadline := time.Now().Add(time.Minute); ; time.Sleep(50 * time.Millisecond) {
+		alive := net.Alive()
+		names := net.Node(alive[0]).Status().Voters.Nodes
+		indexOf, agree := map[string]int{}, true
+		for _, i := range alive {
+			status := net.Node(i).Status()
+			indexOf[status.Name] = i
+			agree = agree && slices.Equal(status.Voters.Nodes, names)
+		}
+		voters = nil
+		for _, name := range names {
+			if i, isAlive := indexOf[name]; isAlive {
+				voters = append(voters, i)
 			}
 		}
-		least := keys
-		for i := range keys {
-			least = min(least, copies[fmt.Sprint("key ", i)])
-		}
-		if least >= min(3, live) {
-			return
+		if agree && len(voters) == len(names) && len(voters) == min(5, len(alive)) {
+			return voters
 		}
 		if time.Now().After(deadline) {
-			t.Fatalf("some key is stored on only %d of %d nodes", least, live)
-		}
-		select {
-		case <-time.After(100 * time.Millisecond):
-		case <-ctx.Done():
-			t.Fatal(ctx.Err())
+			t.Fatalf("of %d live nodes, the voters are %q", len(alive), names)
 		}
 	}
+}
+
+// TestKeysOutlastTheLossOfAVoterEveryFiveSeconds takes the power from the first voter of fifty nodes, again and again.
+func TestKeysOutlastTheLossOfAVoterEveryFiveSeconds(t *testing.T) {
+	t.Parallel()
+	simulate(t, testnet.Config{Nodes: 50}, func(t *testing.T, net *testnet.Net) {
+		awaitVoters(t, net)
+		var count []byte
+		for round := range 8 {
+			observer := net.Node(net.Alive()[0])
+			first := observer.Status().Voters.Nodes[0]
+			victim := slices.IndexFunc(net.Alive(), func(i int) bool { return net.Node(i).Status().Name == first })
+			began := time.Now()
+			net.PowerOff(net.Alive()[victim])
+
+			next := fmt.Append(nil, round)
+			if _, err := net.Node(net.Alive()[round]).KV().CompareAndSwap(t.Context(), "count", count, next); err != nil {
+				t.Fatalf("in round %d: %v", round, err)
+			}
+			if took := time.Since(began); took > 5*time.Second {
+				t.Errorf("in round %d, the swap took %s", round, took)
+			}
+			count = next
+			time.Sleep(5*time.Second - time.Since(began))
+		}
+	})
 }
 
 // halve partitions six nodes into two halves, and waits until every node considers the other half
@@ -112,44 +128,70 @@ func awaitConnections(t *testing.T, net *testnet.Net) {
 	}
 }
 
-// TestValuesAcrossAPartition checks that both sides stay writable, and that the last write wins
-// everywhere after healing.
-func TestValuesAcrossAPartition(t *testing.T) {
-	t.Parallel() // it mostly waits for deaths to be noticed
-	net, ctx := start(t, testnet.Config{Nodes: 6})
-	put := func(i int, key, value string) {
-		t.Helper()
-		if _, err := net.Node(i).KV().Put(ctx, key, []byte(value)); err != nil {
-			t.Fatalf("node %d puts %s: %v", i, key, err)
+// TestOnlyKeysStopWithoutAQuorum cuts off a node, on which jobs and the tree go on.
+func TestOnlyKeysStopWithoutAQuorum(t *testing.T) {
+	t.Parallel()
+	simulate(t, testnet.Config{Nodes: 3}, func(t *testing.T, net *testnet.Net) {
+		awaitVoters(t, net)
+		net.Partition([]int{0, 1}, []int{2})
+		began := time.Now()
+		_, err := net.Node(2).KV().Get(t.Context(), "k")
+		if took := time.Since(began); !errors.Is(err, node.ErrUnreachable) || took > 5*time.Second {
+			t.Fatalf("after %s, the read returns %v", took, err)
 		}
-	}
-	put(0, "both", "before")
-	put(0, "left", "before")
-	halve(t, net)
-	put(3, "both", "right")
-	put(0, "left", "after")
-	put(5, "right", "after")
-	put(1, "both", "left, later")
-	if v, err := net.Node(4).KV().Get(ctx, "both"); err != nil || string(v.Value) != "right" {
-		t.Errorf("the right side reads %+v, %v", v, err)
-	}
-	net.Heal()
-	converge(t, net)
-	for key, want := range map[string]string{"both": "left, later", "left": "after", "right": "after"} {
-		for i := range 6 {
-			deadline := time.Now().Add(20 * time.Second)
-			for {
-				v, err := net.Node(i).KV().Get(ctx, key)
-				if err == nil && string(v.Value) == want {
-					break
-				}
-				if time.Now().After(deadline) {
-					t.Fatalf("node %d reads %s: %q, %v; want %q", i, key, v.Value, err, want)
-				}
-				time.Sleep(50 * time.Millisecond)
+		for _, i := range []int{0, 1} {
+			if name := net.Node(i).Status().Name; !strings.Contains(err.Error(), name) {
+				t.Errorf("the error does not name %s: %v", name, err)
 			}
 		}
-	}
+
+		time.Sleep(time.Minute)
+		findings := net.Node(2).Checkup(t.Context())
+		for check, text := range map[string]string{"keys": "unavailable", "actors": "incomplete"} {
+			if !slices.ContainsFunc(findings, func(f node.Finding) bool { return f.Check == check && strings.Contains(f.Text, text) }) {
+				t.Errorf("%s is not %s in %+v", check, text, findings)
+			}
+		}
+		writeLabData(t, net.Node(2), "alone").check(t, net.Node(2))
+	})
+}
+
+// TestRemovalRecoversTheKeys loses the first of two voters for good.
+func TestRemovalRecoversTheKeys(t *testing.T) {
+	t.Parallel()
+	simulate(t, testnet.Config{Nodes: 2}, func(t *testing.T, net *testnet.Net) {
+		voters := awaitVoters(t, net)
+		lost, survivor := net.Node(voters[0]).ID(), net.Node(voters[1])
+		written, err := survivor.KV().Put(t.Context(), "k", []byte("v"))
+		noError(t, err)
+		net.PowerOff(voters[0])
+		time.Sleep(time.Minute)
+
+		removed, err := survivor.RemoveMember(t.Context(), lost, node.RemoveOptions{})
+		if err != nil || removed.Keys == nil || !removed.Keys.Done || !removed.Keys.LastWrite.Equal(written.At) {
+			t.Errorf("the removal returns %+v, %v", removed.Keys, err)
+		}
+		if v, err := survivor.KV().Get(t.Context(), "k"); err != nil || string(v.Value) != "v" {
+			t.Errorf("the key is %q, %v", v.Value, err)
+		}
+	})
+}
+
+// TestTheLastServerDrainsItsKeysToALaptop checks that a drain leaves nothing that only the drained node has.
+func TestTheLastServerDrainsItsKeysToALaptop(t *testing.T) {
+	t.Parallel()
+	cfg, laptops := labConfig(1, 2)
+	simulate(t, cfg, func(t *testing.T, net *testnet.Net) {
+		time.Sleep(time.Minute)
+		_, err := net.Node(0).KV().Put(t.Context(), "k", []byte("v"))
+		noError(t, err)
+		_, err = net.Node(0).Drain(t.Context(), node.DrainOptions{}, nil)
+		noError(t, err)
+		time.Sleep(time.Minute)
+		if v, err := net.Node(laptops[1]).KV().Get(t.Context(), "k"); err != nil || string(v.Value) != "v" {
+			t.Errorf("the key is %q, %v", v.Value, err)
+		}
+	})
 }
 
 // valueModel models each key as a register.
@@ -192,15 +234,15 @@ type valueOp struct {
 
 type valueGot struct {
 	value string
-	at    time.Time // when it was written
 	err   error
 }
 
-// TestValuesAreLinearizable kills replicas while clients read, write and swap. Each key stays
+// TestValuesAreLinearizable kills voters while clients read, write and swap. Each key stays
 // linearizable, even while only some of the nodes have noticed the failure.
 func TestValuesAreLinearizable(t *testing.T) {
 	t.Parallel()
 	net, ctx := start(t, testnet.Config{Nodes: 7})
+	victims := awaitVoters(t, net)[:2]
 	var mu sync.Mutex
 	var history []porcupine.Operation
 	var wg sync.WaitGroup
@@ -215,7 +257,7 @@ func TestValuesAreLinearizable(t *testing.T) {
 			mu.Unlock()
 		}
 	}
-	for client := range 5 {
+	for _, client := range slices.DeleteFunc(net.Alive(), func(i int) bool { return slices.Contains(victims, i) }) {
 		wg.Go(func() {
 			rnd := rand.New(rand.NewPCG(uint64(client), 7))
 			kv, last := net.Node(client).KV(), map[string]string{}
@@ -248,7 +290,7 @@ func TestValuesAreLinearizable(t *testing.T) {
 		})
 	}
 	more(30)
-	for _, victim := range []int{6, 5} {
+	for _, victim := range victims {
 		net.Kill(victim)
 		more(20) // before all nodes have noticed
 		if err := net.Converge(ctx); err != nil {

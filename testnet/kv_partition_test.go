@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"testing"
 	"time"
@@ -20,20 +21,13 @@ import (
 // sharedKeys is the number of keys that the clients of a history share.
 const sharedKeys = 3
 
-// written is a key's value and the time it was written.
-type written struct {
-	value string
-	at    time.Time
-}
-
 // history runs a client on each of the given nodes that reads, writes and swaps values, and returns
-// the operations.
-func history(t *testing.T, net *testnet.Net, nodes []int, phase string, each int) []porcupine.Operation {
+// the operations. Their times count from begun.
+func history(t *testing.T, net *testnet.Net, begun time.Time, nodes []int, phase string, each int) []porcupine.Operation {
 	t.Helper()
 	var mu sync.Mutex
 	var out []porcupine.Operation
 	var wg sync.WaitGroup
-	begun := time.Now()
 	for _, client := range nodes {
 		wg.Go(func() {
 			rnd := rand.New(rand.NewPCG(uint64(client), uint64(len(phase))))
@@ -81,75 +75,36 @@ func access(ctx context.Context, kv *node.KV, op valueOp) valueGot {
 	default:
 		v, err = kv.Put(ctx, op.key, []byte(op.value))
 	}
-	return valueGot{value: string(v.Value), at: v.At, err: err}
+	return valueGot{value: string(v.Value), err: err}
 }
 
-// checkLinearizable checks that each key behaved as a single register, with the initial value given
-// in first.
-func checkLinearizable(t *testing.T, what string, ops []porcupine.Operation, first map[string]string) {
-	t.Helper()
-	for key, value := range first { // model the initial value as the earliest write
-		ops = append(ops, porcupine.Operation{ClientId: 1000, Input: valueOp{key: key, value: value}, Call: -2, Output: valueGot{value: value}, Return: -1})
-	}
-	if res := porcupine.CheckOperationsTimeout(valueModel.ToModel(), ops, time.Hour); res != porcupine.Ok { // an hour of virtual time
-		t.Errorf("%s: the history of %d operations is %s", what, len(ops), res)
-	}
-}
-
-// TestHistoriesAcrossAPartition checks the guarantees of node.KV. Each key is linearizable before a
-// partition, within each side, and after healing. When the sides merge, the last write wins on all
-// nodes within ten seconds.
+// TestHistoriesAcrossAPartition checks the guarantees of node.KV. Each key is linearizable from before a partition until
+// after it, and exactly one side goes on.
 func TestHistoriesAcrossAPartition(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(repetitions(20)) {
 		simulate(t, testnet.Config{Nodes: 6, Seed: seed}, func(t *testing.T, net *testnet.Net) {
-			all, sides := []int{0, 1, 2, 3, 4, 5}, [][]int{{0, 1, 2}, {3, 4, 5}}
-			checkLinearizable(t, "before", history(t, net, all, "before", 8), nil)
+			awaitVoters(t, net)
+			begun := time.Now()
+			ops := history(t, net, begun, net.Alive(), "before", 8)
+
 			halve(t, net)
-			lasts := make([]map[string]written, len(sides))
-			var wg sync.WaitGroup
-			for i, side := range sides {
-				wg.Go(func() {
-					first := map[string]string{} // a side may lack keys that only the other side stored
-					lasts[i] = map[string]written{}
-					for k := range sharedKeys {
-						key := fmt.Sprint("k", k)
-						first[key] = fmt.Sprintf("side %d", i)
-						got := access(t.Context(), net.Node(side[0]).KV(), valueOp{key: key, value: first[key]})
-						if got.err != nil {
-							t.Errorf("side %d puts %s: %v", i, key, got.err)
-						}
-					}
-					ops := history(t, net, side, fmt.Sprint("side", i), 10)
-					checkLinearizable(t, fmt.Sprint("side ", i), ops, first)
-					for key := range first {
-						got := access(t.Context(), net.Node(side[1]).KV(), valueOp{key: key, get: true})
-						if got.err != nil {
-							t.Errorf("side %d gets %s: %v", i, key, got.err)
-						}
-						lasts[i][key] = written{got.value, got.at}
-					}
-				})
+			left := history(t, net, begun, []int{0, 1, 2}, "left", 4)
+			right := history(t, net, begun, []int{3, 4, 5}, "right", 4)
+			if min(len(left), len(right)) != 0 || max(len(left), len(right)) != 12 {
+				t.Errorf("of 12 operations on each side, %d and %d have succeeded", len(left), len(right))
 			}
-			wg.Wait()
+
 			net.Heal()
 			converge(t, net)
-			time.Sleep(10 * time.Second)
-			want := map[string]string{}
-			for k := range sharedKeys {
-				key := fmt.Sprint("k", k)
-				last := lasts[0][key]
-				if other := lasts[1][key]; other.at.After(last.at) {
-					last = other
-				}
-				want[key] = last.value
-				for _, i := range all {
-					if got := access(t.Context(), net.Node(i).KV(), valueOp{key: key, get: true}); got.err != nil || got.value != last.value {
-						t.Errorf("after healing, node %d reads %s: %q, %v; the last written is %q", i, key, got.value, got.err, last.value)
-					}
-				}
+			after := history(t, net, begun, net.Alive(), "after", 8)
+			if len(after) != 48 {
+				t.Errorf("of 48 operations after the partition, %d have succeeded", len(after))
 			}
-			checkLinearizable(t, "afterwards", history(t, net, all, "after", 8), want)
+			ops = slices.Concat(ops, left, right, after)
+			if res := porcupine.CheckOperationsTimeout(valueModel.ToModel(), ops, time.Hour); res != porcupine.Ok { // an hour of virtual time
+				t.Errorf("the history of %d operations is %s", len(ops), res)
+			}
 		})
 	}
 }

@@ -24,7 +24,7 @@ func labConfig(servers, laptops int) (cfg testnet.Config, portable []int) {
 	return cfg, portable
 }
 
-// labData is what a node has written: a file, a pin with a single copy, a key and a job's result, all with one text.
+// labData is what a node has written: a file, a pin with a single copy and a job's result, all with one text.
 type labData struct {
 	name, text string
 	pinned     protocol.CID
@@ -48,9 +48,6 @@ func writeLabData(t *testing.T, n *node.Node, name string) labData {
 		t.Fatal(err)
 	}
 	if _, err := n.Wait(ctx, d.job, nil); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := n.KV().Put(ctx, name, []byte(name)); err != nil {
 		t.Fatal(err)
 	}
 	return d
@@ -82,9 +79,6 @@ func (d labData) check(t *testing.T, n *node.Node) {
 			t.Errorf("%s%s: read %d bytes, %v", prefix, d.name, got.Len(), err)
 		}
 	}
-	if v, err := n.KV().Get(ctx, d.name); err != nil || string(v.Value) != d.name {
-		t.Errorf("key %s: %q, %v", d.name, v.Value, err)
-	}
 	if pins, err := n.Pins(ctx, d.pinned); err != nil || len(pins) != 1 {
 		t.Errorf("the pins of %s: %v, %v", d.name, pins, err)
 	}
@@ -110,10 +104,16 @@ func TestAllLaptopsLeaveAtOnce(t *testing.T) {
 		var all []labData
 		for _, i := range laptops {
 			all = append(all, writeLabData(t, net.Node(i), fmt.Sprint("note", i)))
+			if _, err := net.Node(i).KV().Put(t.Context(), fmt.Sprint("note", i), nil); err != nil {
+				t.Fatal(err)
+			}
 		}
 		closeLids(t, net, laptops)
 		for _, d := range all {
 			d.check(t, net.Node(0))
+		}
+		if keys, err := net.Node(0).KV().List(t.Context(), "note"); err != nil || len(keys) != len(laptops) {
+			t.Errorf("the server has %d keys, %v", len(keys), err)
 		}
 		for _, p := range net.Node(0).Peers() {
 			if p.Portable == p.Self {

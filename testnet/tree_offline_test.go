@@ -68,22 +68,17 @@ func (m offline) expect(want ...string) {
 // TestLoneNodeSeesEverything cuts one node of five off right after another has written.
 func TestLoneNodeSeesEverything(t *testing.T) {
 	runOffline(t, 5, func(m offline) {
-		t, ctx, laptop := m.t, m.t.Context(), m.net.Node(4)
+		t, ctx := m.t, m.t.Context()
 		var want []string
 		for i := range 20 {
 			m.put(0, fmt.Sprintf("/data/%02d/f", i), "x")
 			m.put(0, fmt.Sprintf("/junk/%02d/f", i), "x")
 			want = append(want, fmt.Sprintf("/moved/%02d/f=x", i))
-			_, err := m.net.Node(0).KV().Put(ctx, fmt.Sprint("k", i), []byte("v"))
-			m.must(err)
 		}
 		m.put(4, "/mine", "x") // the laptop has this content
 		time.Sleep(time.Second)
 		m.split([]int{0, 1, 2, 3}, []int{4})
 
-		if keys, err := laptop.KV().List(ctx, ""); err != nil || len(keys) != 20 {
-			t.Errorf("it lists %d keys, %v", len(keys), err)
-		}
 		if files, _, err := node.GlobTree(ctx, m.tree(4), "/data"); err != nil || len(files) != 20 {
 			t.Errorf("a job would read %d files, %v", len(files), err)
 		}

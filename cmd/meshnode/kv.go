@@ -21,10 +21,10 @@ func newKV(a *app) *cobra.Command {
 	return a.define(command{
 		use:   "kv",
 		short: "Use the shared key-value store",
-		details: `Keys have at most 1,024 bytes and values at most 64 KiB. Three nodes store each key.
-Operations on one key are linearizable while the nodes are connected; there are no
-multi-key transactions. During a partition, each side continues alone, and afterward the
-last write wins. So cas is not a lock across a partition.`,
+		details: `Keys have at most 1,024 bytes and values at most 64 KiB. Operations on one key are
+linearizable, so cas can serve as a lock; there are no multi-key transactions. Up to five
+voters each store every key. Keys need a majority of them, or the first of two; meshnode
+status names them.`,
 		example: `meshnode kv put config/threshold 0.7
 meshnode kv get config/threshold
 meshnode kv ls config/
@@ -64,7 +64,7 @@ func newKVPut(a *app) *cobra.Command {
 		use:   "put KEY [VALUE]",
 		short: "Set a key's value",
 		details: `If VALUE is missing or -, the value comes from --file or standard input. The command
-returns once three nodes store it, or all live nodes if there are fewer.`,
+returns once every voter has it on disk.`,
 		example: "meshnode kv put config/threshold 0.7\ndate | meshnode kv put started\nmeshnode kv put cert --file cert.pem",
 		args:    between(1, 2, "a key and an optional value"),
 		json:    true,

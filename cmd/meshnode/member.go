@@ -106,7 +106,7 @@ disconnect it within seconds and never admit it again, and its tokens become inv
 files, its results and the members that it invited remain. Its unfinished jobs are listed,
 and --compromised cancels them. Removal requires the admin role.
 
-To retire a working machine, run meshnode drain on it first.`,
+To retire a working machine, run meshnode drain on it first. Keys that only it holds are lost.`,
 		example: `meshnode member ls
 meshnode member remove laptop
 # The laptop was stolen: also remove the members that it invited.
@@ -158,7 +158,7 @@ func removedText(who string, got node.Removed, known render.Names) string {
 	if len(got.Accepted) > 0 {
 		text += "it accepted " + known.List(got.Accepted) + ", which keep their owners; remove any that you do not recognize, with --compromised\n"
 	}
-	return text
+	return text + render.KeyRecovery(got.Keys)
 }
 
 // remainingJobsText says what has become of a removed member's jobs, and how to control them.

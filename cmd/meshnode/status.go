@@ -115,6 +115,7 @@ func statusRows(st node.Status) [][]string {
 		rows.Add("copying",
 			fmt.Sprintf("%s (%s) written here, still being replicated", quantity.Count(c.Files, "file"), quantity.FormatBytes(c.Bytes)))
 	}
+	rows.Add("voters", render.Voters(st.Voters))
 	if st.Behind != nil {
 		rows.Add("tree", render.Behind(st.Behind))
 	}

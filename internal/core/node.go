@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/cause"
@@ -31,6 +32,7 @@ type Node struct {
 	stop  func()        // closes leave once
 	ended chan struct{} // closed when Run has returned
 
+	isKilled     atomic.Bool
 	shutdownTurn chan struct{} // holds a value during Shutdown
 
 	mu      sync.Mutex
@@ -116,6 +118,9 @@ func (n *Node) Run(ctx context.Context) error {
 		case <-meshDone:
 		}
 	}
+	if !lifetime.IsClosed(meshDone) && !n.isKilled.Load() {
+		n.Keys.Resign()
+	}
 	n.Group.Stop()
 	leaveMesh() // announces the departure, unless the node was killed
 	<-meshDone
@@ -136,6 +141,12 @@ func (n *Node) Close() error {
 		return n.runErr
 	}
 	return n.release()
+}
+
+// Kill stops the node as a crash would, without a word to the others. It is for fault tests.
+func (n *Node) Kill() {
+	n.isKilled.Store(true)
+	n.Mesh.Kill()
 }
 
 // Ended returns a channel that is closed when the node has stopped.

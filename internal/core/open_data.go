@@ -15,6 +15,7 @@ import (
 	"github.com/meshnode/meshnode/internal/core/data/content"
 	"github.com/meshnode/meshnode/internal/core/data/entries"
 	"github.com/meshnode/meshnode/internal/core/data/exposure"
+	"github.com/meshnode/meshnode/internal/core/data/keystore"
 	"github.com/meshnode/meshnode/internal/core/data/kv"
 	"github.com/meshnode/meshnode/internal/core/data/lease"
 	"github.com/meshnode/meshnode/internal/core/data/meshfs"
@@ -66,8 +67,10 @@ func (n *Node) openStore() error {
 }
 
 func (n *Node) openData() (err error) {
+	wasUsed := entries.WasUsed(n.Store.Entries())
 	if n.Mesh.AbandonedMesh() {
-		if err := entries.ForgetMesh(n.Store.Entries()); err != nil {
+		wasUsed = false
+		if err := errors.Join(entries.ForgetMesh(n.Store.Entries()), keystore.ForgetMesh(n.Store.Keys())); err != nil {
 			return err
 		}
 	}
@@ -89,7 +92,14 @@ func (n *Node) openData() (err error) {
 		return err
 	}
 	n.Entries.Handle(n.Wire)
-	n.Keys = kv.New(n.Entries, n.Group)
+	n.Keys, err = keystore.New(keystore.Config{
+		Cluster: n.Cluster, Mesh: n.Mesh, Disk: n.Store.Keys(), Entries: n.Entries, Upgraded: wasUsed, IsAlone: len(n.Mesh.Admitted()) <= 1,
+		UnsyncedFile: n.Config.Path(UnsyncedFile), MayWrite: n.mayWrite, Group: n.Group, Logger: log,
+	})
+	if err != nil {
+		return err
+	}
+	n.KV = kv.New(n.Keys)
 	n.Registers = register.New(register.Config{Cluster: n.Cluster, Dir: n.Config.Path(RegistersDir), Scale: n.Config.scale, Logger: log})
 	n.Pending = repair.NewPending()
 	n.Content = content.New(content.Config{
@@ -101,7 +111,7 @@ func (n *Node) openData() (err error) {
 		Storing: n.Cluster.Storing, Clock: n.Clock.Now, Changed: n.Mesh.Changed, MayWrite: func() error { return n.mayWrite(protocol.SpaceFiles) },
 	})
 	n.Leases = &lease.Service{
-		Locks:    &lease.Locks{Registers: n.Entries, Now: n.Clock.Now, ClocksDiffer: n.Entries.ClocksDiffer},
+		Locks:    &lease.Locks{Registers: n.Keys, Now: n.Clock.Now, ClocksDiffer: n.Entries.ClocksDiffer},
 		Retainer: lease.NewRetainer(lease.RetainerConfig{ID: n.Mesh.ID(), Wire: n.Wire, Members: n.Mesh.Alive, Store: n.Store}),
 	}
 	return nil
@@ -138,7 +148,7 @@ func (n *Node) openRepair() error {
 	log := n.Config.Logger
 	n.retention = &retention.Policy{
 		Cluster: n.Cluster, Store: n.Store, Ledgers: n.Ledgers, Replicas: n.Replicas, Lookup: n.LookUpJob, Logger: log,
-		Entries: n.Entries, KeyOf: durable.KeyOf,
+		Memos: n.Entries, Keys: n.Keys, KeyOf: durable.KeyOf,
 	}
 	shared := repair.Config{
 		Cluster: n.Cluster, Store: n.Store, Replicas: n.Replicas, Entries: n.Entries, Jobs: n.retention, Pending: n.Pending,
@@ -176,7 +186,7 @@ func (n *Node) openMaintenance() error {
 	c := n.Config
 	server := replica.NewServer(n.Replicas, n.Engine, n.localShortage, n.Collector.Evict)
 	n.Drainer = repair.NewDrainer(repair.DrainConfig{
-		Loop: n.Repair, Worker: n.Engine, Submitter: n.Submit.EarlyJobs, Leave: n.stop, Registers: n.Registers,
+		Loop: n.Repair, Worker: n.Engine, Submitter: n.Submit.EarlyJobs, Leave: n.stop, Registers: n.Registers, Keys: n.Keys,
 		Checkpoints: n.Checkpoints, HandKeys: n.jobKeys.HandOver, HandUsage: n.Meter.HandOver, Processes: n.runningCalls,
 		Quiesce: func(ctx context.Context) error { return cmp.Or(server.Quiesce(ctx), n.Content.AdoptLegacy(ctx)) },
 	})

@@ -131,7 +131,7 @@ func (n *Node) openJobs() (err error) {
 	log, scratch := n.Config.Logger, n.Config.Path(ScratchDir)
 	n.Submit = &submit.Service{
 		Cluster: n.Cluster, Store: n.Store, Replicas: n.Replicas, Content: n.Content, Secrets: n.Secrets, Stat: n.Files.Stat,
-		Runnable: n.Engine.Runnable, JobState: n.Jobs.State, LookUpJob: n.Jobs.Lookup, Entries: n.Entries, Scratch: scratch, Logger: log,
+		Runnable: n.Engine.Runnable, JobState: n.Jobs.State, LookUpJob: n.Jobs.Lookup, Keyed: n.Keys, Scratch: scratch, Logger: log,
 		Cancel: n.Jobs.Cancel, Keys: n.jobKeys,
 		EarlyJobs: submit.NewEarlyJobs(submit.EarlyConfig{
 			Cluster: n.Cluster, Store: n.Store, Replicas: n.Replicas, Engine: n.Engine, Group: n.Group, Logger: log,
@@ -176,7 +176,7 @@ func (n *Node) openPools() error {
 		Submit: n.Submit.Submit, Jobs: n.Jobs, Group: n.Group, Scratch: c.Path(ScratchDir), Logger: c.Logger,
 	}
 	n.Durable = &durable.Service{
-		Cluster: n.Cluster, Content: n.Content, Entries: n.Entries, Submitter: n.Submit, Jobs: n.Jobs, Maps: n.Maps, Group: n.Group,
+		Cluster: n.Cluster, Content: n.Content, Keys: n.Keys, Submitter: n.Submit, Jobs: n.Jobs, Maps: n.Maps, Group: n.Group,
 	}
 	n.Activity = activity.New(activity.Config{
 		Cluster: n.Cluster, Pools: n.Calls.Pools, FailedPools: n.Calls.FailedPools, Recorder: n.Usage, BusySlots: n.Engine.BusySlots,

@@ -13,6 +13,7 @@ import (
 	"github.com/meshnode/meshnode/internal/base/disk"
 	"github.com/meshnode/meshnode/internal/core/data/entries"
 	"github.com/meshnode/meshnode/internal/core/data/exchange"
+	"github.com/meshnode/meshnode/internal/core/data/keystore"
 	"github.com/meshnode/meshnode/internal/core/net/cluster"
 	"github.com/meshnode/meshnode/internal/core/net/mesh"
 	"github.com/meshnode/meshnode/internal/core/net/pipes"
@@ -67,6 +68,7 @@ func (n *Node) openNetwork() (err error) {
 // describeData describes what this node would lose by abandoning its mesh, or returns "".
 func (n *Node) describeData() (string, error) {
 	names, err := entries.CountLive(n.Store.Entries())
+	keys, keysErr := keystore.CountLive(n.Store.Keys())
 	jobs, jobsErr := n.Ledgers.Jobs()
 	blocks, _ := n.Store.Stats()
 	var parts []string
@@ -77,10 +79,10 @@ func (n *Node) describeData() (string, error) {
 			parts = append(parts, fmt.Sprintf("%d %s", count, plural))
 		}
 	}
-	add(names, "name of a file, key or pin", "names of files, keys and pins")
+	add(names+keys, "name of a file, key or pin", "names of files, keys and pins")
 	add(len(jobs), "job", "jobs")
 	add(int(blocks), "block of files", "blocks of files")
-	return strings.Join(parts, ", "), errors.Join(err, jobsErr)
+	return strings.Join(parts, ", "), errors.Join(err, keysErr, jobsErr)
 }
 
 // disk identifies the disk of the node's store. The nodes of a test pretend to be machines of their own.

@@ -12,6 +12,7 @@ import (
 	"github.com/meshnode/meshnode/internal/core/data/entries"
 	"github.com/meshnode/meshnode/internal/core/data/exchange"
 	"github.com/meshnode/meshnode/internal/core/data/exposure"
+	"github.com/meshnode/meshnode/internal/core/data/keystore"
 	"github.com/meshnode/meshnode/internal/core/data/kv"
 	"github.com/meshnode/meshnode/internal/core/data/lease"
 	"github.com/meshnode/meshnode/internal/core/data/meshfs"
@@ -57,6 +58,7 @@ const (
 	SecretsFile  = "secrets.age"
 	UsageDir     = "usage"
 	WithheldFile = "withheld-names"
+	UnsyncedFile = "unsynced-keys.jsonl"
 
 	crashDir = "crash"
 )
@@ -87,7 +89,8 @@ type services struct {
 
 	Replicas  *replica.Service
 	Entries   *entries.Entries
-	Keys      *kv.Store
+	Keys      *keystore.Store
+	KV        *kv.Store
 	Registers *register.Service
 	Pending   *repair.Pending
 	Content   *content.Service
@@ -147,7 +150,7 @@ func (n *Node) startServices() error {
 	n.Exchange.Start()
 	n.Wire.Start()
 	for _, run := range []func(context.Context){
-		n.Engine.Run, n.Entries.Run, n.Repair.Run, n.Collector.Run, n.Checker.Run, n.Pause.Run,
+		n.Engine.Run, n.Entries.Run, n.Keys.Run, n.Repair.Run, n.Collector.Run, n.Checker.Run, n.Pause.Run,
 		n.Submit.EarlyJobs.Resume, n.Batch.Run, n.control.Run, n.Checkpoints.Run, n.jobKeys.Run,
 		n.Registers.Run, n.Cluster.BeginRanking, n.news.Run, n.Meter.Meter.Run, n.Meter.Run, n.advertise,
 	} {

@@ -16,8 +16,9 @@ func (n *Node) Status() api.Status {
 		ID: m.ID(), Name: cfg.Name, Dir: cfg.Dir, Version: cfg.Version, Slots: cfg.Slots, Portable: cfg.Portable,
 		Addrs: m.Addrs(), Mesh: m.MeshID(), Region: m.Region(), Regions: n.Regions(), Roles: m.Roles(m.ID()),
 		Peers: len(n.Cluster.Others(m.Alive())), Draining: n.Cluster.Leaving(), Paused: n.Pause.State(),
-		Copying: n.Pending.Count(), Behind: n.news.Behind(), ClockOffset: n.Clock.Offset().Seconds(),
-		Health: m.HealthScore(), GossipBytes: m.GossipBytes(), Reachability: n.Reachability(), Traffic: m.Traffic(), Twin: m.Twin(),
+		Copying: n.Pending.Count(), Behind: n.news.Behind(), Voters: n.Keys.Voters(),
+		ClockOffset: n.Clock.Offset().Seconds(),
+		Health:      m.HealthScore(), GossipBytes: m.GossipBytes(), Reachability: n.Reachability(), Traffic: m.Traffic(), Twin: m.Twin(),
 		Refused: n.Refused.All(), Sent: n.Wire.Sent(), Received: n.Wire.Received(),
 	}
 	st.Ownership = m.People().Ownership(m.ID())

@@ -248,7 +248,7 @@ func TestMajority(t *testing.T) {
 		for x := range waiting {
 			must(f.Submit(ctx, net.Node(0), x, call.After(30*time.Second)))(t)
 		}
-		time.Sleep(15 * time.Second) // a replica that has just started is no part of a majority
+		time.Sleep(15 * time.Second) // all three become voters
 		net.Partition([]int{0, 1}, []int{2})
 
 		var ids []string

@@ -94,8 +94,8 @@ func Priority(p int) Option {
 }
 
 // Key makes all calls with the same key one job, for as long as that job is kept and however it ends. The first call's
-// item and options count. A key belongs to the node's region, and to the function's name without its version. During a
-// network partition or a stall, each side may make a job of its own, unless the nodes have Config.Majority.
+// item and options count. A key belongs to the node's region, and to the function's name without its version. It needs
+// a majority of the region's voters, as the keys of node.KV do.
 func Key(key string) Option {
 	o := Option{name: "Key", uses: forSubmit, apply: func(s *settings) { s.Key = key }}
 	return o.must(key != "" && len(key) <= maxKey, "have 1 to %d bytes, not %d", maxKey, len(key))

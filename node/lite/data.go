@@ -32,8 +32,8 @@ func (n *Node) Unpin(ctx context.Context, root protocol.CID) error {
 }
 
 // KV is the key-value store of a node's region, with the methods Get, Put, Delete, CompareAndSwap, List and Watch.
-// The type KV of package node documents them, and what holds in a partition.
+// The type KV of package node documents them, and when they are available.
 type KV = kv.Store
 
 // KV returns the key-value store.
-func (n *Node) KV() *KV { return n.core.Keys }
+func (n *Node) KV() *KV { return n.core.KV }

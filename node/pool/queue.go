@@ -20,8 +20,7 @@ const (
 )
 
 // Queue is a FIFO queue shared by all programs that open the same name, on any node of the region.
-// Like other keys and values, it is stored on three nodes, and it survives the loss of any two of
-// them, one after the other.
+// It is stored in keys, so it needs a majority of their voters; see node.KV.
 //
 // Delivery is at least once. A message goes to one consumer, and to another if the first one's node
 // is lost before it calls Done.

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import functools
+import json
 import os
 import subprocess
 import sys
@@ -95,9 +96,10 @@ def mesh(root: Path, flags: Sequence[str] = ("--allow-exec",)) -> Iterator[Path]
 
 
 def restart(stack: contextlib.ExitStack, home: Path) -> None:
-    """Starts a worker of mesh again after it was killed, and waits until it sees all nodes."""
+    """Starts a worker of mesh again after it was killed, and waits until it sees all nodes and is a voter."""
     _start(stack, home, ["--allow-exec", "--slots", str(SLOTS)])
     wait(lambda: _ask(home, "peer", "ls").count("alive") == 1 + len(WORKERS), [home])
+    wait(lambda: len(json.loads(_ask(home, "status", "--json"))["voters"]["nodes"]) == 1 + len(WORKERS), [home])
 
 
 def join(stack: contextlib.ExitStack, home: Path, flags: Sequence[str]) -> None:

@@ -8,7 +8,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -34,9 +33,9 @@ const (
 	maxParallel = 32
 )
 
-// Keys lists the mesh's keys.
+// Keys lists the region's keys in order.
 type Keys interface {
-	List(ctx context.Context, space protocol.Space, prefix string) (map[string]*protocol.Entry, error)
+	List(ctx context.Context, prefix string) ([]*protocol.Entry, error)
 }
 
 // Registers checks whether a register can serve.
@@ -118,15 +117,14 @@ func (m *Monitor) check(ctx context.Context, wanted func(name string) bool) (out
 func visit[T any](ctx context.Context, keys Keys, f func(ctx context.Context, name, register string) T) (results []T, complete bool) {
 	ctx, cancel := context.WithTimeout(ctx, maxWait)
 	defer cancel()
-	entries, err := keys.List(ctx, protocol.SpaceValues, KeyPrefix)
+	entries, err := keys.List(ctx, KeyPrefix)
 	if err != nil {
 		return nil, false
 	}
-	maps.DeleteFunc(entries, func(_ string, e *protocol.Entry) bool { return e.Deleted })
 
 	results = make([]T, len(entries))
-	fanout.Each(maxParallel, slices.Sorted(maps.Keys(entries)), func(i int, key string) {
-		results[i] = f(ctx, strings.TrimPrefix(key, KeyPrefix), string(entries[key].Value))
+	fanout.Each(maxParallel, entries, func(i int, e *protocol.Entry) {
+		results[i] = f(ctx, strings.TrimPrefix(e.Key, KeyPrefix), string(e.Value))
 	})
 	return results, ctx.Err() == nil
 }

@@ -2,6 +2,7 @@ package actors
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"strings"
 	"testing"
@@ -26,10 +27,9 @@ func (m fakeMesh) Replicas(_ context.Context, id string) (nodes []peer.ID, err e
 	return nodes, m[id]
 }
 
-func (m fakeMesh) List(_ context.Context, _ protocol.Space, prefix string) (map[string]*protocol.Entry, error) {
-	entries := map[string]*protocol.Entry{}
-	for name := range m {
-		entries[prefix+name] = &protocol.Entry{Value: []byte(name)}
+func (m fakeMesh) List(_ context.Context, prefix string) (entries []*protocol.Entry, _ error) {
+	for _, name := range slices.Sorted(maps.Keys(m)) {
+		entries = append(entries, &protocol.Entry{Key: prefix + name, Value: []byte(name)})
 	}
 	return entries, nil
 }

@@ -27,7 +27,10 @@ const (
 // isState reports whether a node needs an entry of its directory, besides its store. Such an entry may be a link to
 // another disk, and is copied by its content.
 func isState(name string) bool {
-	state := []string{"config.yaml", "name", "ipfs.key", core.MeshDir, core.SecretsFile, core.RegistersDir, core.UsageDir, core.WithheldFile}
+	state := []string{
+		"config.yaml", "name", "ipfs.key", core.MeshDir, core.SecretsFile, core.RegistersDir, core.UsageDir,
+		core.WithheldFile, core.UnsyncedFile,
+	}
 	return slices.Contains(state, name)
 }
 

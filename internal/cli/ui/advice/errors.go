@@ -236,7 +236,7 @@ func Drain(home config.Home, st api.DrainStatus, shown, err error) error {
 		remedy = "wait for the running tasks, or move them to other nodes with: " + home.Command() + " drain --now"
 	case st.Stranded > 0 && st.Short == 0:
 		remedy = "start or add a storing node, or end the actors with ray.kill"
-	case st.KeysUnchecked != "" && st.Short == 0:
+	case (st.KeysUnchecked != "" || st.VoteKept != "") && st.Short == 0:
 		remedy = "start the nodes that are out of reach, or remove those that will never return (" + home.Command() + " peer ls)"
 	}
 	return cause.WithHint(shown, remedy+", then drain again; "+

@@ -71,7 +71,7 @@ func (e *Entries) access(ctx context.Context, name protocol.EntryName, change sc
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
-	err = e.retry(ctx, func() (err error) {
+	err = e.retry(ctx, name.Space, func() (err error) {
 		entry, err = e.accessOnce(ctx, name, change, evidence)
 		return err
 	})
@@ -87,11 +87,14 @@ func (e *Entries) awaitNews(ctx context.Context, space protocol.Space) error {
 
 // retry repeats an operation for a while if it fails with scheduler.ErrNotReached, which means that
 // it had no effect.
-func (e *Entries) retry(ctx context.Context, try func() error) error {
+func (e *Entries) retry(ctx context.Context, space protocol.Space, try func() error) error {
 	began := time.Now()
 	for attempt := 1; ; attempt++ {
 		if err := e.cfg.Over(); err != nil {
 			return err
+		}
+		if e.local.hasMoved(space) {
+			return errMoved
 		}
 		err := try()
 		if !errors.Is(err, scheduler.ErrNotReached) {

@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/scheduler"
 )
 
@@ -28,7 +29,7 @@ func TestRetryOutlastsSlowAttempts(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			began := time.Now()
-			err := e.retry(t.Context(), func() error {
+			err := e.retry(t.Context(), protocol.SpaceFiles, func() error {
 				time.Sleep(tt.attempt)
 				if time.Since(began) < tt.silentFor {
 					return scheduler.ErrNotReached

@@ -63,6 +63,9 @@ func (c *clocks) note(id peer.ID, theirs time.Time) {
 	}
 }
 
+// NoteClock is called with the time in a peer's answer to an RPC of another package.
+func (e *Entries) NoteClock(id peer.ID, theirs time.Time) { e.clocks.note(id, theirs) }
+
 // ClocksDiffer reports whether a live node last answered with another time than this node's.
 func (e *Entries) ClocksDiffer() bool { return e.clocks.differ() }
 
@@ -81,8 +84,11 @@ func (c *clocks) ahead(s protocol.Stamp) time.Duration {
 
 func (c *clocks) inFuture(s protocol.Stamp) bool { return c.ahead(s) > futureAfter }
 
-func (c *clocks) checkStamp(s protocol.Stamp) error {
-	if at := time.UnixMicro(s.At); c.ahead(s) > maxStampAhead {
+func (c *clocks) checkStamp(s protocol.Stamp) error { return CheckStamp(s, c.cfg.Clock()) }
+
+// CheckStamp refuses a stamp that no wrong clock explains.
+func CheckStamp(s protocol.Stamp, now time.Time) error {
+	if at := time.UnixMicro(s.At); at.Sub(now) > maxStampAhead {
 		return rpc.WithCause(api.RefusedBounds,
 			fmt.Errorf("the entry is stamped in the future (%s): check the clock of the node that wrote it", at.Format(time.RFC3339)))
 	}
@@ -136,7 +142,7 @@ func (ae *antiEntropy) restampOwn(ctx context.Context, m membership) {
 	}
 	others := slices.DeleteFunc(slices.Clone(m.storing), func(id peer.ID) bool { return id == ae.cfg.ID })
 	ae.cfg.warn(ae.clocks.eachFuture(func(v protocol.Version) bool {
-		if v.Stamp.By != ae.cfg.ID {
+		if v.Stamp.By != ae.cfg.ID || ae.local.hasMoved(v.Name.Space) {
 			return true
 		}
 		theirs, _, err := ae.client.lookAt(ctx, v.Name, others)

@@ -1,5 +1,6 @@
-// Package entries replicates the mutable state of a region: keys, paths of the shared tree, pins,
-// memos and locks. Each name is a signed entry in one of 256 buckets.
+// Package entries replicates the mutable state of a region that each side of a partition may change:
+// paths of the shared tree, pins and memos. Each name is a signed entry in one of 256 buckets. Keys and
+// locks are entries too, until an upgraded region has migrated them (voted.go).
 //
 // The three live storing nodes that rank first for a bucket are its replicas. Reads and writes run
 // CASPaxos among them (access.go), so a name is linearizable while nodes agree on who is alive. Each

@@ -61,7 +61,8 @@ type Config struct {
 	Logger *slog.Logger
 	// Live returns the live storing nodes that are not draining.
 	Live func() []peer.ID
-	// Fixed, if set, replaces Live for the keys of jobs. Their replicas then stay the same while they are offline.
+	// Fixed, if set, replaces Live for the keys of jobs, as it does on the members of release 0.6.0 that have
+	// Config.Majority. It has no effect once the keys have moved; see Voted.
 	Fixed func() []peer.ID
 	// Portables returns the nodes that rank last as holders. Entries then get a copy on a node that does not.
 	Portables func() scheduler.Portables

@@ -179,7 +179,7 @@ func (e *Entries) listAll(ctx context.Context, q protocol.List) (all map[string]
 		return nil, err
 	}
 	shards := shardsOf(q)
-	err = e.retry(ctx, func() error {
+	err = e.retry(ctx, q.Space, func() error {
 		members, portables := e.cfg.Live(), e.cfg.Portables()
 		ask := slices.Clone(members)
 		if q.InFolder {

@@ -9,6 +9,17 @@ import (
 
 // These functions work on a store before its node has joined a mesh.
 
+// WasUsed reports whether a node of any release has run on a store.
+func WasUsed(store *storage.Entries) bool {
+	for bucket := range protocol.EntryBuckets {
+		if _, count := store.Sum(bucket); count > 0 {
+			return true
+		}
+	}
+	_, err := store.Coverage()
+	return err == nil
+}
+
 // CountLive returns the number of entries in a store that are not deleted.
 func CountLive(store *storage.Entries) (count int, err error) {
 	err = eachVersion(store, func(v protocol.Version) error {

@@ -38,6 +38,9 @@ func (r *localReplica) mergeDistinct(all []storage.Merging, accept bool) ([]bool
 	var taken []storage.Merging
 	unlock := r.lockFor(all)
 	for i, m := range all {
+		if r.hasMoved(m.Entry.Space) {
+			continue
+		}
 		if kept[i] = r.expired(m.Entry) && r.head(m.Entry.EntryName).IsZero(); kept[i] {
 			continue // a replica that has not dropped it yet must not bring it back
 		}

@@ -30,6 +30,7 @@ type localReplica struct {
 	buckets    [protocol.EntryBuckets]acceptor
 	changes    changeLog
 	needsRound chan struct{} // signals anti-entropy
+	hasLeft    func() bool   // see Voted.LeaveWhen
 }
 
 func openReplica(cfg *Config, c *clocks) (*localReplica, error) {
@@ -118,6 +119,6 @@ func (r *localReplica) wakeRounds() { lifetime.Signal(r.needsRound) }
 // eachVersion calls fn for each local name of a shard after the given one, until fn returns false.
 func (r *localReplica) eachVersion(s shard, after protocol.EntryName, fn func(protocol.Version) bool) error {
 	return r.store.Versions(s.bucket, after, func(v protocol.Version) (bool, error) {
-		return v.Name.Space.IsNamespace() != s.namespace || fn(v), nil
+		return v.Name.Space.IsNamespace() != s.namespace || r.hasMoved(v.Name.Space) || fn(v), nil
 	})
 }

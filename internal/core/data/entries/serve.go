@@ -91,6 +91,9 @@ func (srv *server) reportCoverage(payload *protocol.Told, shards []shard, read f
 func (srv *server) look(_ context.Context, _ peer.ID, l *protocol.Look) (*protocol.Told, error) {
 	payload, shards := &protocol.Told{}, make([]shard, len(l.Names))
 	for i, name := range l.Names {
+		if srv.local.hasMoved(name.Space) {
+			return nil, errMoved
+		}
 		shards[i] = shardOf(name)
 		payload.Young = srv.local.young(shards[i]) || payload.Young
 	}
@@ -118,6 +121,9 @@ func (srv *server) promise(_ context.Context, from peer.ID, p *protocol.Promise)
 	}
 	if err := srv.clocks.checkStamp(p.Ballot); err != nil {
 		return nil, err
+	}
+	if srv.local.hasMoved(p.Name.Space) {
+		return nil, errMoved
 	}
 	s := shardOf(p.Name)
 	k := &srv.local.buckets[s.bucket]
@@ -206,6 +212,9 @@ func shardsOf(q protocol.List) []shard {
 
 // list returns one page of a listing.
 func (srv *server) list(_ context.Context, _ peer.ID, q *protocol.List) (*protocol.Told, error) {
+	if srv.local.hasMoved(q.Space) {
+		return nil, errMoved
+	}
 	payload, shards := &protocol.Told{}, shardsOf(*q)
 	for _, s := range shards {
 		if srv.local.young(s) {

@@ -87,6 +87,7 @@ func (ae *antiEntropy) syncShard(ctx context.Context, id peer.ID, s shard, pull 
 		}
 		complete = complete && len(answer.Told.Incomplete) == 0
 		wanted, err := ae.pushPage(ctx, id, s, q.After, theirs, more)
+		wanted = slices.DeleteFunc(wanted, func(name protocol.EntryName) bool { return ae.local.hasMoved(name.Space) })
 		if pull && (err == nil || errors.Is(err, errDeferred)) {
 			err = errors.Join(err, ae.pull(ctx, id, wanted))
 		}

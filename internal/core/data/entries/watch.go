@@ -67,6 +67,9 @@ func (c *changeLog) since(space protocol.Space, prefix string, mark uint64) (nam
 
 // watch waits for changes under a prefix, and returns the changed entries.
 func (srv *server) watch(ctx context.Context, from peer.ID, w *protocol.Watch) (*protocol.Told, error) {
+	if srv.local.hasMoved(w.Space) {
+		return nil, errMoved
+	}
 	if !srv.watches.TryAcquire(1) {
 		return nil, errTooManyWatches
 	}

@@ -135,7 +135,16 @@ func (r *localReplica) complete(buckets []int, horizon int64) error {
 	for _, bucket := range buckets {
 		returning = append(returning, w.byBucket[bucket]...)
 	}
-	kept, err := r.mergeAll(slices.DeleteFunc(returning, isRemoved), false)
+	returning = slices.DeleteFunc(returning, isRemoved)
+	for _, m := range returning {
+		if !r.hasMoved(m.Entry.Space) {
+			continue
+		}
+		if _, err := r.store.Merge(m.Signed, m.Entry); err != nil { // for the founding that waits for it
+			return err
+		}
+	}
+	kept, err := r.mergeAll(slices.DeleteFunc(returning, func(m storage.Merging) bool { return r.hasMoved(m.Entry.Space) }), false)
 	if err == nil && slices.Contains(kept, false) {
 		err = errDeferred
 	}

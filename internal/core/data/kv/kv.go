@@ -1,4 +1,4 @@
-// Package kv offers the entries of a region as a key-value store. The comment of node.KV states its guarantees.
+// Package kv offers the keys of a region as a key-value store. The comment of node.KV states its guarantees.
 package kv
 
 import (
@@ -6,24 +6,17 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
-	"strings"
-	"time"
 
 	"github.com/meshnode/meshnode/api"
-	"github.com/meshnode/meshnode/internal/base/lifetime"
-	"github.com/meshnode/meshnode/internal/core/data/entries"
+	"github.com/meshnode/meshnode/internal/core/data/keystore"
 	"github.com/meshnode/meshnode/protocol"
 )
 
 // Store is the key-value store of a node's region. It is safe for concurrent use.
-type Store struct {
-	entries *entries.Entries
-	group   *lifetime.Group
-}
+type Store struct{ keys *keystore.Store }
 
 // New returns the Store of a node.
-func New(e *entries.Entries, group *lifetime.Group) *Store { return &Store{e, group} }
+func New(keys *keystore.Store) *Store { return &Store{keys} }
 
 func valueName(key string) (protocol.EntryName, error) {
 	switch {
@@ -43,24 +36,20 @@ func valueBounded(value []byte) error {
 	return nil
 }
 
-func valueOf(e *protocol.Entry) api.Value {
-	return api.Value{Key: e.Key, Value: e.Value, At: time.UnixMicro(e.Stamp.At), By: e.Stamp.By, Deleted: e.Deleted}
-}
-
 // Get returns the value of a key. It fails with api.ErrNoKey, api.ErrInput and api.ErrUnreachable.
 func (s *Store) Get(ctx context.Context, key string) (api.Value, error) {
 	name, err := valueName(key)
 	if err != nil {
 		return api.Value{}, err
 	}
-	e, err := s.entries.Read(ctx, name)
+	e, err := s.keys.Read(ctx, name)
 	switch {
 	case err != nil:
 		return api.Value{}, fmt.Errorf("getting %q: %w", key, err)
 	case e == nil || e.Deleted:
 		return api.Value{}, fmt.Errorf("%w: %q", api.ErrNoKey, key)
 	}
-	return valueOf(e), nil
+	return keystore.ValueOf(e), nil
 }
 
 // Put sets the value of a key unconditionally. It fails with api.ErrInput, api.ErrUnreachable and api.ErrMaybe.
@@ -90,7 +79,7 @@ func (s *Store) CompareAndSwap(ctx context.Context, key string, old, value []byt
 	v, err := s.change(ctx, "swapping", key, value, func(is *protocol.Entry) (*protocol.Entry, error) {
 		seen = api.Value{Key: key, Deleted: true}
 		if is != nil {
-			seen = valueOf(is)
+			seen = keystore.ValueOf(is)
 		}
 		if seen.Deleted != (old == nil) || !bytes.Equal(seen.Value, old) {
 			return nil, api.ErrChanged
@@ -114,30 +103,27 @@ func (s *Store) change(ctx context.Context, doing, key string, value []byte, cha
 	}
 	var e *protocol.Entry
 	if change == nil {
-		e, err = s.entries.Put(ctx, name, value)
+		e, err = s.keys.Put(ctx, name, value)
 	} else {
-		e, err = s.entries.Change(ctx, name, change)
+		e, err = s.keys.Change(ctx, name, change)
 	}
 	if err != nil {
 		return api.Value{}, fmt.Errorf("%s %q: %w", doing, key, err)
 	}
-	return valueOf(e), nil
+	return keystore.ValueOf(e), nil
 }
 
 // List returns the keys that begin with a prefix, in order. Each value was current at some moment
 // during the call, but the list is not a snapshot. List fails with api.ErrUnreachable.
 func (s *Store) List(ctx context.Context, prefix string) ([]api.Value, error) {
-	all, err := s.entries.ListLive(ctx, protocol.SpaceValues, prefix)
+	all, err := s.keys.List(ctx, prefix)
 	if err != nil {
 		return nil, fmt.Errorf("listing %q: %w", prefix, err)
 	}
 	var out []api.Value
 	for _, e := range all {
-		if !e.Deleted {
-			out = append(out, valueOf(e))
-		}
+		out = append(out, keystore.ValueOf(e))
 	}
-	slices.SortFunc(out, func(a, b api.Value) int { return strings.Compare(a.Key, b.Key) })
 	return out, nil
 }
 
@@ -145,8 +131,5 @@ func (s *Store) List(ctx context.Context, prefix string) ([]api.Value, error) {
 // is canceled or each fails. It returns that error. The values of one key arrive in the order of
 // their writes, but a value that was quickly replaced may be skipped.
 func (s *Store) Watch(ctx context.Context, prefix string, each func(api.Value) error) error {
-	if err := s.group.Err(); err != nil {
-		return err
-	}
-	return s.entries.Follow(ctx, protocol.SpaceValues, prefix, func(e *protocol.Entry) error { return each(valueOf(e)) })
+	return s.keys.Watch(ctx, prefix, func(e *protocol.Entry) error { return each(keystore.ValueOf(e)) })
 }

@@ -66,12 +66,15 @@ func TestLockRules(t *testing.T) {
 // TestLeaseOfAWrongClock checks that a lease lasts as long as usual, whatever its holder's clock says.
 func TestLeaseOfAWrongClock(t *testing.T) {
 	for name, c := range map[string]struct {
-		skew   time.Duration
-		differ bool
-	}{"fast": {2 * time.Hour, true}, "slow": {-2 * time.Hour, true}, "fast, then corrected": {2 * time.Hour, false}} {
+		skew                    time.Duration
+		holderKnows, otherKnows bool
+	}{
+		"fast": {2 * time.Hour, false, true}, "slow": {-2 * time.Hour, false, true}, "fast, then corrected": {2 * time.Hour, false, false},
+		"slow, and no voter": {-2 * time.Hour, true, false},
+	} {
 		synctest.Test(t, func(t *testing.T) {
-			holder := &Locks{Now: func() time.Time { return time.Now().Add(c.skew) }}
-			other := &Locks{Now: time.Now, ClocksDiffer: func() bool { return c.differ }}
+			holder := &Locks{Now: func() time.Time { return time.Now().Add(c.skew) }, ClocksDiffer: func() bool { return c.holderKnows }}
+			other := &Locks{Now: time.Now, ClocksDiffer: func() bool { return c.otherKnows }}
 			var state lockState
 			for range 5 {
 				state, _ = holder.decide(state, api.LockRequest{Op: api.LockAcquire, Holder: "a"})

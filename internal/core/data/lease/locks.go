@@ -16,10 +16,12 @@ import (
 
 const (
 	// LockTTL is how long a lock lasts without a renewal. It outlasts the time that a region
-	// needs to replace a failed replica, during which renewals may fail.
+	// needs to replace a failed voter, during which renewals may fail.
 	LockTTL = 20 * time.Second
 	// queueTTL is how long a waiter stays next in line after it stops polling.
 	queueTTL = time.Second
+	// farFutureYears exceeds the error of any clock.
+	farFutureYears = 100
 	// maxSightings bounds the leases whose age a node remembers.
 	maxSightings = 4096
 )
@@ -124,7 +126,7 @@ func (l *Locks) left(g grant, now time.Time) time.Duration {
 	if first, seen, _ := l.sightings.PeekOrAdd(g, time.Now()); seen {
 		left -= time.Since(first)
 	}
-	if l.ClocksDiffer != nil && l.ClocksDiffer() {
+	if l.doClocksDiffer() {
 		return left
 	}
 	return min(left, time.UnixMilli(g.expires).Sub(now))
@@ -134,8 +136,14 @@ func (l *Locks) left(g grant, now time.Time) time.Duration {
 func (l *Locks) decide(s lockState, q api.LockRequest) (lockState, bool) {
 	now := l.Now()
 	held, queued := grant{q.Path, s.Holder, s.Expires, LockTTL}, grant{q.Path, s.Next, s.NextExpires, queueTTL}
-	return s.apply(q, now, l.left(held, now), l.left(queued, now))
+	heldFor, queuedFor := l.left(held, now), l.left(queued, now)
+	if l.doClocksDiffer() { // another node may not know that, and must not take the lease for an expired one
+		now = now.AddDate(farFutureYears, 0, 0)
+	}
+	return s.apply(q, now, heldFor, queuedFor)
 }
+
+func (l *Locks) doClocksDiffer() bool { return l.ClocksDiffer != nil && l.ClocksDiffer() }
 
 // errUnchanged aborts a change that would write the same state again.
 var errUnchanged = errors.New("the lock is unchanged")

@@ -1,4 +1,4 @@
-// Package register stores values that stay linearizable in a partition, which keys do not.
+// Package register stores large values that stay linearizable in a partition, each on replicas of its own.
 //
 // Reads and swaps need a majority of a register's replicas. Its ID names the first ones, and never
 // changes. They are replaced when their nodes are drained, removed or absent for long. Package

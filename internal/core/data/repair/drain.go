@@ -52,7 +52,7 @@ type Worker interface {
 	NameHeirs(ctx context.Context) error
 }
 
-// Entries is the replicated store of names, keys and pins.
+// Entries is the replicated store of names and pins.
 type Entries interface {
 	Count() int
 	// Changes grows whenever this node stores an entry.
@@ -77,6 +77,13 @@ type Registers interface {
 	HandOver(ctx context.Context) (stranded int, why error)
 }
 
+// Keys is this node's part in keeping the keys of its region; see keystore.Store.
+type Keys interface {
+	Count() (int, error)
+	HandOver(ctx context.Context) error
+	Resume()
+}
+
 // Checkpoints holds this node's records of the checkpoints of scripts, and of the files that jobs inherit.
 type Checkpoints interface {
 	// HandOver sends them to the nodes that will be asked for them, and with makeCopies their content too. It
@@ -97,6 +104,7 @@ type DrainConfig struct {
 	// waits for them as it does for tasks.
 	Processes   func() int
 	Registers   Registers
+	Keys        Keys
 	Checkpoints Checkpoints
 	// HandKeys passes the keys of jobs' variables on to other nodes. It returns the jobs that cannot run without this
 	// node nevertheless, or nil. It also fails if it may have missed a job.
@@ -161,9 +169,7 @@ func (d *Drainer) Drain(ctx context.Context, o api.DrainOptions, report func(api
 		return api.DrainStatus{}, err
 	}
 	defer end()
-	blocks, _ := d.Loop.cfg.Store.Stats()
-	hasData := blocks > 0 || d.Loop.cfg.Entries.Count() > 0
-	if !o.Force && hasData && len(d.successors()) == 0 {
+	if !o.Force && len(d.successors()) == 0 && d.hasData() {
 		return api.DrainStatus{}, fmt.Errorf("%w: %w", api.ErrNotDrained, api.ErrNowhere)
 	}
 	if o.Timeout > 0 {
@@ -192,6 +198,7 @@ func (d *Drainer) Drain(ctx context.Context, o api.DrainOptions, report func(api
 		d.nameHeirs(ctx)
 	} else {
 		run.handRegisters(ctx)
+		run.handVote(ctx)
 	}
 	run.finishHandover()
 	if err == nil && run.status.Undone() != "" {
@@ -220,6 +227,13 @@ func (d *Drainer) Drain(ctx context.Context, o api.DrainOptions, report func(api
 		d.Leave()
 	}
 	return run.status, nil
+}
+
+func (d *Drainer) hasData() bool {
+	blocks, _ := d.Loop.cfg.Store.Stats()
+	keys, err := d.Keys.Count()
+	mayHaveKeys := keys > 0 || err != nil
+	return blocks > 0 || d.Loop.cfg.Entries.Count() > 0 || mayHaveKeys
 }
 
 // nameHeirs also runs after the drain's time is up, because the other nodes go on with the jobs in any case.
@@ -251,6 +265,7 @@ func (d *Drainer) Undrain(ctx context.Context) error {
 // resume returns the node to service.
 func (d *Drainer) resume(ctx context.Context) error {
 	d.cluster.Marks().SetDrained(false)
+	d.Keys.Resume()
 	broadcast := d.cluster.SetDraining(false)
 	if err := d.Worker.Undrain(ctx); err != nil {
 		return fmt.Errorf("returning the node to service: %w", err)

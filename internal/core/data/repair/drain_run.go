@@ -246,7 +246,14 @@ func (d *drain) handRegisters(ctx context.Context) {
 	}
 }
 
-// handEntries copies names, keys and pins to other nodes. It gives up if none remains, as when all
+// handVote passes the keys of the region on to other voters. Other failures take precedence in the status.
+func (d *drain) handVote(ctx context.Context) {
+	if err := d.Keys.HandOver(ctx); err != nil && d.status.KeysUnchecked == "" {
+		d.status.VoteKept = err.Error()
+	}
+}
+
+// handEntries copies names and pins to other nodes. It gives up if none remains, as when all
 // nodes are stopped at once; the data phase then reports what is only here.
 func (d *drain) handEntries(ctx context.Context) error {
 	errAlone := errors.New("no other node stores data")

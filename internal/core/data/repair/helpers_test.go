@@ -102,7 +102,7 @@ func startLab(t *testing.T, servers, laptops int) *region {
 		server := replica.NewServer(n.Replicas, ledgers{r: r}, func() *protocol.Short { return nil }, func(context.Context) bool { return false })
 		n.drainer = NewDrainer(DrainConfig{
 			Loop: n.loop, Worker: worker{r}, Submitter: noEarlyJobs{}, Quiesce: server.Quiesce, Leave: func() { r.departed = true },
-			Processes: func() int { return 0 }, Registers: r, Checkpoints: &r.checkpoints,
+			Processes: func() int { return 0 }, Registers: r, Keys: noKeys{}, Checkpoints: &r.checkpoints,
 			HandKeys: func(context.Context) (*api.BlockedJobs, error) { return nil, nil }, HandUsage: func(context.Context, bool) {},
 		})
 		m.Run(n.loop.Run)
@@ -112,6 +112,13 @@ func startLab(t *testing.T, servers, laptops int) *region {
 	time.Sleep(2 * minWarmUp)
 	return r
 }
+
+// noKeys is a node that is no voter.
+type noKeys struct{}
+
+func (noKeys) Count() (int, error)            { return 0, nil }
+func (noKeys) HandOver(context.Context) error { return nil }
+func (noKeys) Resume()                        {}
 
 func must(t *testing.T, err error) {
 	t.Helper()

@@ -21,10 +21,15 @@ const (
 	entriesWait = 15 * time.Second
 )
 
-// Entries is the replicated store of memos and keys; see entries.Entries.
-type Entries interface {
+// Names is a replicated store of entries.
+type Names interface {
 	Read(ctx context.Context, name protocol.EntryName) (*protocol.Entry, error)
 	Change(ctx context.Context, name protocol.EntryName, change scheduler.Change) (*protocol.Entry, error)
+}
+
+// Memos is the replicated store of memos; see entries.Entries.
+type Memos interface {
+	Names
 	ListLive(ctx context.Context, space protocol.Space, prefix string) (map[string]*protocol.Entry, error)
 }
 
@@ -98,11 +103,11 @@ func (p *Policy) deleteKey(ctx context.Context, name protocol.EntryName, job pro
 		recorded, isKey := e.KeyedJob()
 		return isKey && protocol.JobID(recorded.Manifest) == job
 	}
-	entry, err := p.Entries.Read(ctx, name)
+	entry, err := p.Keys.Read(ctx, name)
 	if err != nil || !recordsJob(entry) {
 		return err
 	}
-	return p.deleteIf(ctx, name, recordsJob)
+	return deleteIf(ctx, p.Keys, name, recordsJob)
 }
 
 // deleteMemos searches all memos, because their names depend on the workers that have written them.
@@ -119,7 +124,7 @@ func (p *Policy) deleteMemos(ctx context.Context, results []protocol.CID) error 
 		return err == nil && isResult[memo.Result]
 	}
 
-	all, err := p.Entries.ListLive(ctx, protocol.SpaceMemo, "")
+	all, err := p.Memos.ListLive(ctx, protocol.SpaceMemo, "")
 	if err != nil {
 		return err
 	}
@@ -130,15 +135,15 @@ func (p *Policy) deleteMemos(ctx context.Context, results []protocol.CID) error 
 		}
 	}
 	return fanout.Do(ctx, parallelLookups, names, func(ctx context.Context, name protocol.EntryName) error {
-		return p.deleteIf(ctx, name, hasResult)
+		return deleteIf(ctx, p.Memos, name, hasResult)
 	})
 }
 
 // errReplaced leaves an entry unchanged that another job has written meanwhile.
 var errReplaced = errors.New("the entry was replaced")
 
-func (p *Policy) deleteIf(ctx context.Context, name protocol.EntryName, matches func(*protocol.Entry) bool) error {
-	_, err := p.Entries.Change(ctx, name, func(current *protocol.Entry) (*protocol.Entry, error) {
+func deleteIf(ctx context.Context, store Names, name protocol.EntryName, matches func(*protocol.Entry) bool) error {
+	_, err := store.Change(ctx, name, func(current *protocol.Entry) (*protocol.Entry, error) {
 		if !matches(current) {
 			return nil, errReplaced
 		}

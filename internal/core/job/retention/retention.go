@@ -42,9 +42,10 @@ type Policy struct {
 	Logger   *slog.Logger
 	// Lookup asks other nodes for the state of a job; see client.Client.
 	Lookup func(ctx context.Context, job protocol.CID) (protocol.JobState, error)
-	// Entries has the memos and the keys of jobs. KeyOf returns the entry that may record a job; see durable.KeyOf.
-	Entries Entries
-	KeyOf   func(*protocol.Manifest) (name protocol.EntryName, hasKey bool)
+	Memos  Memos
+	// Keys has the keys of jobs. KeyOf returns the entry that may record a job; see durable.KeyOf.
+	Keys  Names
+	KeyOf func(*protocol.Manifest) (name protocol.EntryName, hasKey bool)
 
 	reported droppedRuns
 	rest     atomic.Pointer[openQuestions] // after the last release

@@ -18,8 +18,7 @@ import (
 // All submissions with one key are one job. The submitter stores the job's inputs on other nodes, records the signed
 // manifest under the key by compare-and-swap, and then commits the job. If it dies in between, the next submitter
 // finds the record and commits that same job. A commit that has failed may still have started the job, so such a job is
-// never canceled, and each later submitter repeats the commit while the job is open. Each side of a partition has its
-// own record, unless the nodes require a majority.
+// never canceled, and each later submitter repeats the commit while the job is open.
 
 // errKeyChanged reports that another submitter has written a key since it was read.
 var errKeyChanged = errors.New("the key has changed")
@@ -46,7 +45,7 @@ func (s *Service) SubmitKeyed(
 
 	prepare := sync.OnceValue(func() error { return s.placeInputs(ctx, hold, m, doc) })
 	for {
-		seen, err := s.Entries.Read(ctx, key)
+		seen, err := s.Keyed.Read(ctx, key)
 		if err != nil {
 			return "", fmt.Errorf("looking up the job's key: %w", err)
 		}
@@ -103,7 +102,7 @@ func (s *Service) record(ctx context.Context, key protocol.EntryName, seen *prot
 		}
 		return e.Value
 	}
-	_, err := s.Entries.Change(ctx, key, func(current *protocol.Entry) (*protocol.Entry, error) {
+	_, err := s.Keyed.Change(ctx, key, func(current *protocol.Entry) (*protocol.Entry, error) {
 		if !bytes.Equal(valueOf(current), valueOf(seen)) {
 			return nil, errKeyChanged
 		}

@@ -22,7 +22,7 @@ import (
 	"github.com/meshnode/meshnode/internal/base/lifetime"
 	"github.com/meshnode/meshnode/internal/base/quantity"
 	"github.com/meshnode/meshnode/internal/core/data/content"
-	"github.com/meshnode/meshnode/internal/core/data/entries"
+	"github.com/meshnode/meshnode/internal/core/data/keystore"
 	"github.com/meshnode/meshnode/internal/core/data/replica"
 	"github.com/meshnode/meshnode/internal/core/job/jobkey"
 	"github.com/meshnode/meshnode/internal/core/net/cluster"
@@ -54,7 +54,7 @@ type Service struct {
 	Content  *content.Service
 	Secrets  *secret.Store
 	Keys     *jobkey.Service
-	Entries  *entries.Entries
+	Keyed    *keystore.Store // see SubmitKeyed
 	// Glob returns the files of the shared tree that a pattern selects.
 	Glob func(ctx context.Context, pattern string) ([]api.FileInfo, error)
 	Stat StatFunc // finds the directories that jobs mount

@@ -141,12 +141,16 @@ func (c *Cluster) Nodes() []scheduler.Node {
 }
 
 // AllHave reports whether no member of this region is known to be below a level, online or not.
-func (c *Cluster) AllHave(level protocol.Level) bool {
-	isOlder := func(n scheduler.Node) bool {
-		isKnown := n.Has.Cores > 0
-		return isKnown && !slices.Contains(n.Has.Labels, level.Label())
+func (c *Cluster) AllHave(level protocol.Level) bool { return len(c.Below(level)) == 0 }
+
+// Below returns the members of this region that are known to be below a level, online or not.
+func (c *Cluster) Below(level protocol.Level) (ids []peer.ID) {
+	for _, n := range slices.Concat(c.Nodes(), c.Absent()) {
+		if isKnown := n.Has.Cores > 0; isKnown && !slices.Contains(n.Has.Labels, level.Label()) {
+			ids = append(ids, n.ID)
+		}
 	}
-	return !slices.ContainsFunc(slices.Concat(c.Nodes(), c.Absent()), isOlder)
+	return ids
 }
 
 // Node returns a member as the scheduler sees it.

@@ -14,7 +14,7 @@ import (
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/lifetime"
 	"github.com/meshnode/meshnode/internal/core/data/content"
-	"github.com/meshnode/meshnode/internal/core/data/entries"
+	"github.com/meshnode/meshnode/internal/core/data/keystore"
 	"github.com/meshnode/meshnode/internal/core/job/client"
 	"github.com/meshnode/meshnode/internal/core/job/submit"
 	"github.com/meshnode/meshnode/internal/core/net/cluster"
@@ -29,7 +29,7 @@ const parallelReads = 16
 type Service struct {
 	Cluster   *cluster.Cluster
 	Content   *content.Service
-	Entries   *entries.Entries
+	Keys      *keystore.Store
 	Submitter *submit.Service
 	Jobs      *client.Client
 	Maps      *mapfunc.Mesh

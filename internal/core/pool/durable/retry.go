@@ -140,10 +140,7 @@ func (s *Service) retriedBy(ctx context.Context, j *Job) (protocol.CID, error) {
 
 // localRetry is retriedBy for this region.
 func (s *Service) localRetry(ctx context.Context, j *Job) (protocol.CID, error) {
-	if err := s.Cluster.CheckMajority(); err != nil { // reading the key would take long to fail
-		return "", err
-	}
-	entry, err := s.Entries.Read(ctx, j.retryEntry())
+	entry, err := s.Keys.Read(ctx, j.retryEntry())
 	recorded, isRecorded := entry.KeyedJob()
 	job, replaced := protocol.JobID(recorded.Manifest), recorded.Replaces
 	if err != nil || !isRecorded || job == j.ID {

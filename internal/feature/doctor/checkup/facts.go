@@ -62,6 +62,7 @@ type Facts struct {
 	SharedDisks [][]peer.ID // see cluster.Cluster
 
 	Exposure       api.Exposure
+	Voters         api.Voters
 	PortableActors []string // the durable actors whose majority needs a portable node
 }
 
@@ -76,7 +77,7 @@ func (f Facts) Findings() []Finding {
 		gpus(f.GPUs, f.GPUError), f.Driver, pauses(f.Pause, f.Peers), confinement(f.Sandbox), isolation(f.Exec, f.Guards),
 		enforcement(runsCommands, f.Cgroups.GroupProcesses(), f.NoCgroups), mounts(runsCommands, f.NoMounts), ranks(runsCommands, f.NoRankNetwork),
 		images(runsCommands, f.NoImages), kernel(f.Layers, f.NoLayers), jobs(f.waitingWithNames()), lasting(f.Lasting, f.Now),
-		outages(f.Actors, f.Mesh), portables(f.Exposure, f.PortableActors), refused(f.Refused),
+		voters(f.Voters), outages(f.Actors, f.Mesh), portables(f.Exposure, f.PortableActors), refused(f.Refused),
 		sharedDisks(f.SharedDisks, f.Peers), owner(f.Ownership, f.Self),
 	)
 }

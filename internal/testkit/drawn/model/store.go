@@ -34,11 +34,13 @@ func (m *Mesh) storedOf(e Entry) *stored {
 }
 
 // Wrote records an attempt to give an entry a value. One that fails may still take effect. During a fault, either of
-// two acknowledged values may win, but the entry exists.
+// two acknowledged versions of a file may win, but the file exists. A key has one value, once no node runs the latest release.
 func (m *Mesh) Wrote(e Entry, value string, acknowledged bool, began, now time.Time) {
 	s := m.storedOf(e)
 	if acknowledged {
-		s.values = filter(s.values, func(earlier string) bool { return earlier != "" && !m.IsCalm(began, now) })
+		isVoted := e.Verb == story.Set && !slices.ContainsFunc(m.Nodes, func(n *Node) bool { return n.Has(story.Release) })
+		isCertain := isVoted || m.IsCalm(began, now)
+		s.values = filter(s.values, func(earlier string) bool { return earlier != "" && !isCertain })
 	}
 	s.values = append(s.values, value)
 	s.written = append(s.written, value)
