@@ -72,11 +72,17 @@ func startProcesses(t *testing.T, s story.Story, run func(play.Driver)) {
 		}
 	}
 
-	for i, op := range s.Nodes() {
+	// A storing node of the latest release cannot join a mesh of this build alone, so it creates the mesh.
+	ops := slices.Clone(s.Nodes())
+	isOldStore := func(op story.Op) bool { return op.Has(story.Release) && !op.Has(story.Guest) }
+	if i := slices.IndexFunc(ops, isOldStore); i > 0 {
+		ops[0], ops[i] = ops[i], ops[0]
+	}
+	for i, op := range ops {
 		d.install(op.Target)
 		var join []string
 		if i > 0 {
-			join = []string{"--join", d.token(d.nodes[s[0].Target], op)}
+			join = []string{"--join", d.token(d.nodes[ops[0].Target], op)}
 		}
 		d.launchNode(op.Target, join...)
 	}

@@ -79,10 +79,8 @@ func TestRemovedJobsAreErased(t *testing.T) {
 func TestUpdatedNodeErasesRemovedJobs(t *testing.T) {
 	needs.Time(t, "it builds an earlier release")
 	m, marker := newMachine(t), rand.Text()
-	a, current := m.startMesh("a")[0], m.bin
-	m.bin = earlierBinary(t, latest)
-	old := m.start("old", "--allow-exec", "--join", a.invite())
-	m.meets(a, old)
+	current := m.bin
+	a, old := m.startMixedMesh("a", "old")
 	jobs := old.submitMarked(marker)
 
 	old.must("job", "rm", jobs[0])

@@ -73,17 +73,33 @@ func (m *machine) wantFailedJoin(name, token, text string) *process {
 func refuseOlderNewcomer(t *testing.T) {
 	m := newMachine(t)
 	a := m.start("a")
-	token := a.invite()
+	token, current := a.invite(), m.bin
 	m.bin = earlierBinary(t, refused)
 	old := m.wantFailedJoin("old", token, adviceToOld)
 	a.shows("older (update it)", "peer", "ls")
 	a.shows(adviceToCurrent, "doctor")
 
-	m.bin = earlierBinary(t, latest)
+	m.bin = current
 	m.meets(a, m.startUpdated(old, "--join", token))
 	if out, _, _ := a.run("doctor"); strings.Contains(out, "denied admission") {
 		t.Errorf("after the update, doctor says:\n%s", out)
 	}
+}
+
+// TestUpgradedMeshRefusesLatestRelease has a newcomer that could not reach the voters.
+func TestUpgradedMeshRefusesLatestRelease(t *testing.T) {
+	needs.Time(t, "it builds an earlier release")
+	m := newMachine(t)
+	a := m.start("a")
+	a.must("kv", "put", "k", "v")
+	token, current := a.invite(), m.bin
+	m.bin = earlierBinary(t, latest)
+	old := m.wantFailedJoin("old", token, "update meshnode on it, and join again with the same token")
+
+	m.bin = current
+	updated := m.startUpdated(old, "--join", token)
+	m.meets(a, updated)
+	wantText(t, "the key", strings.TrimSpace(updated.must("kv", "get", "k")), "v")
 }
 
 func refuseOlderInviter(t *testing.T) {

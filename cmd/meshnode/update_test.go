@@ -88,6 +88,19 @@ func (m *machine) startMesh(first string, others ...string) []*process {
 	return nodes
 }
 
+// startMixedMesh starts a node of the latest release, which becomes the machine's binary, and joins it with this build.
+func (m *machine) startMixedMesh(currentName, releasedName string) (current, released *process) {
+	m.t.Helper()
+	currentBin, releasedBin := m.bin, earlierBinary(m.t, latest)
+	m.bin = releasedBin
+	released = m.start(releasedName, "--allow-exec")
+	m.bin = currentBin
+	current = m.start(currentName, "--allow-exec", "--join", released.invite())
+	m.bin = releasedBin
+	m.meets(current, released)
+	return current, released
+}
+
 // update restarts a node with the machine's current binary.
 func (m *machine) update(p *process, args ...string) *process {
 	m.t.Helper()
@@ -123,10 +136,8 @@ func TestMeshOfTwoReleases(t *testing.T) {
 	needs.Time(t, "it builds an earlier release")
 	m := newMachine(t)
 	m.offerPython()
-	nodes := m.startMesh("current")
-	m.bin = earlierBinary(t, latest)
-	nodes = append(nodes, m.start("released", "--allow-exec", "--join", nodes[0].invite()))
-	m.meets(nodes...)
+	current, released := m.startMixedMesh("current", "released")
+	nodes := []*process{current, released}
 	sources := []string{repoRoot, releaseSource(t, latest)}
 
 	input, text := largeInput(t)

@@ -37,6 +37,7 @@ func (n *Node) openNetwork() (err error) {
 	membership := c.mesh()
 	membership.Boot = boot
 	membership.Holds = n.describeData
+	membership.HasVoters = func() bool { return n.Keys.HasLeftEntries() }
 	membership.Refused = n.Refused.Refuse
 	membership.Clock = n.Clock.Local
 	n.Mesh, err = mesh.New(membership)

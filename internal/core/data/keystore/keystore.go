@@ -89,7 +89,7 @@ func New(cfg Config) (*Store, error) {
 	if err != nil {
 		return nil, err
 	}
-	cfg.Entries.Voted().LeaveWhen(s.hasLeftEntries)
+	cfg.Entries.Voted().LeaveWhen(s.HasLeftEntries)
 	server.start(s.voter)
 	s.world = newWorld(cfg.Cluster, newSender(cfg, s.voter, &s.work))
 	s.node = voting.NewNode(s.voter, s.world)

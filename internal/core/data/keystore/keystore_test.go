@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/libp2p/go-libp2p/core/crypto"
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/api"
@@ -302,6 +303,28 @@ func TestRolesBoundWhatAMemberCanDo(t *testing.T) {
 			t.Error("the voter has learned an epoch from the worker")
 		}
 		r.expect(0, "k", "honest")
+	})
+}
+
+func TestAKeyOutlastsTheCertificateOfItsWriter(t *testing.T) {
+	clustertest.Run(t, func(t *testing.T) {
+		r := startRegion(t, clustertest.Config{Members: 2}, nil)
+		key, _, err := crypto.GenerateEd25519Key(nil)
+		must(t, err)
+		writer, err := peer.IDFromPrivateKey(key)
+		must(t, err)
+		e := &protocol.Entry{EntryName: valueName("k"), Stamp: protocol.Stamp{At: time.Now().UnixMicro(), By: writer}}
+		signed, err := protocol.SignEntry(e, key)
+		must(t, err)
+		rows := []protocol.Row{{Name: e.EntryName, Signed: signed}}
+
+		must(t, r.members[0].world.Verify(t.Context(), r.ID(1), rows))
+		for _, role := range []string{protocol.RoleStore, protocol.RoleSubmit} {
+			r.SetRoles(1, role)
+			if r.members[0].world.Verify(t.Context(), r.ID(1), rows) == nil {
+				t.Errorf("a member with only the role %s can make up a writer", role)
+			}
+		}
 	})
 }
 

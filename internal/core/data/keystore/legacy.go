@@ -25,14 +25,15 @@ import (
 
 var clearBackoff = backoff.Policy{First: time.Second, Max: time.Minute}
 
-func (s *Store) hasLeftEntries() bool { return s.voter.Standing().HasLeftEntries() }
+// HasLeftEntries reports whether this node has stopped treating keys as entries, which is permanent.
+func (s *Store) HasLeftEntries() bool { return s.voter.Standing().HasLeftEntries() }
 
 // findVoters reports whether the entries have refused an operation because the keys have moved.
 func (s *Store) findVoters(ctx context.Context) bool {
-	if !s.hasLeftEntries() && len(s.cfg.Cluster.Below(protocol.LevelVoters)) == 0 {
+	if !s.HasLeftEntries() && len(s.cfg.Cluster.Below(protocol.LevelVoters)) == 0 {
 		s.node.Examine(ctx)
 	}
-	return s.hasLeftEntries()
+	return s.HasLeftEntries()
 }
 
 func (s *Store) listEntries(ctx context.Context, prefix string) ([]*protocol.Entry, error) {
@@ -56,7 +57,7 @@ func (s *Store) followEntries(ctx context.Context, prefix string, each func(*pro
 	})
 	defer stop()
 	err := s.cfg.Entries.Follow(following, protocol.SpaceValues, prefix, each)
-	if ctx.Err() == nil && s.hasLeftEntries() {
+	if ctx.Err() == nil && s.HasLeftEntries() {
 		return nil
 	}
 	return err

@@ -18,7 +18,8 @@ import (
 type verifier struct{ cluster *cluster.Cluster }
 
 // Verify implements voting.World. A value stays valid when its writer is removed, for whatever reason, because
-// the voters could not be replaced otherwise.
+// the voters could not be replaced otherwise. For the same reason, a writer may be unknown if the row comes from a
+// storing node that could have written the value itself.
 func (v verifier) Verify(ctx context.Context, from peer.ID, rows []protocol.Row) error {
 	var strangers []peer.ID
 	for _, row := range rows {
@@ -46,8 +47,10 @@ func (v verifier) Verify(ctx context.Context, from peer.ID, rows []protocol.Row)
 	if err := v.cluster.FetchChains(ctx, from, strangers); err != nil {
 		return err
 	}
+	isTrusted := v.cluster.HasRole(from, protocol.RoleStore) && v.cluster.HasRole(from, protocol.RoleSubmit)
 	for _, id := range strangers {
-		if !v.couldWrite(id) {
+		isVouchedFor := isTrusted && len(v.cluster.PastRoles(id)) == 0
+		if !v.couldWrite(id) && !isVouchedFor {
 			return rpc.WithCause(api.RefusedSigner,
 				fmt.Errorf("the key was written by %s, which is not a known member with the role %s", id, protocol.RoleSubmit))
 		}

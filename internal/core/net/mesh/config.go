@@ -43,6 +43,8 @@ type Config struct {
 	// "" for no data. A one-node mesh without data is abandoned in favor of a token's mesh.
 	// Nil means no data.
 	Holds func() (string, error)
+	// HasVoters reports whether the region keeps its keys on voters. Nil means that it does not.
+	HasVoters func() bool
 	// Bootstrap holds addresses of members, each ending in /p2p/ID, to dial in addition to those in
 	// the token and the address book. Later runs dial them too.
 	Bootstrap []string

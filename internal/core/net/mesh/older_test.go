@@ -15,6 +15,7 @@ import (
 	"github.com/meshnode/meshnode/internal/core/net/mesh/auth"
 	"github.com/meshnode/meshnode/internal/core/net/mesh/meshtest"
 	"github.com/meshnode/meshnode/internal/core/net/mesh/view"
+	"github.com/meshnode/meshnode/protocol"
 )
 
 // launchOlder starts a node whose hello is that of 0.5.0.
@@ -129,5 +130,35 @@ func TestGossipDoesNotMakeUnsupportedMemberLive(t *testing.T) {
 		if !current.Gone(p) || current.checkAlive(p) == nil {
 			t.Errorf("after the refusal, the members are %+v", current.Members())
 		}
+	})
+}
+
+func TestRegionWithVotersAdmitsNoStoringNewcomerOfThePreviousRelease(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		previous := func(m *Mesh) { m.gate.Self.Version = auth.OldestVersion }
+		var hasVoters atomic.Bool
+		cfg := testConfig(t)
+		cfg.HasVoters = hasVoters.Load
+		current := start(t, cfg)
+		memberCfg := joining(t, current)
+		member := launch(t, memberCfg, previous)
+		awaitAlive(t, 2, current, member)
+		member.Kill()
+		awaitAlive(t, 1, current)
+
+		hasVoters.Store(true)
+		newcomerCfg := joining(t, current)
+		if err := awaitExit(t, launch(t, newcomerCfg, previous)); err == nil || !strings.Contains(err.Error(), errUpgraded.Error()) {
+			t.Fatalf("the join ends with %v", err)
+		}
+
+		// The updated newcomer, the member and a mere worker are admitted.
+		workerCfg := testConfig(t)
+		token, err := current.Invite(protocol.Terms{}, 1, []string{protocol.RoleWork}, 0)
+		if err != nil {
+			t.Fatal(err)
+		}
+		workerCfg.Join = token
+		awaitAlive(t, 4, current, start(t, newcomerCfg), launch(t, memberCfg, previous), launch(t, workerCfg, previous))
 	})
 }

@@ -63,7 +63,7 @@ func answerTo(t *testing.T, listener *Gate, from peer.ID, hello any) verdict {
 
 func TestOlderMemberIsRefusedWithTheCure(t *testing.T) {
 	mesh := meshtest.NewID(t)
-	current, older := openGate(mesh, "current", ProtocolVersion), openGate(mesh, "older", ProtocolVersion-1)
+	current, older := openGate(mesh, "current", ProtocolVersion), openGate(mesh, "older", OldestVersion-1)
 
 	v := answerTo(t, current, older.ID, older.Self)
 	if v.Code == "" || v.Code == codeOlder || !strings.Contains(v.Text, "before 0.6.0; replace its binary") {
@@ -84,7 +84,7 @@ func TestOlderMemberIsRefusedWithTheCure(t *testing.T) {
 
 func TestOlderStrangerIsNotListed(t *testing.T) {
 	mesh := meshtest.NewID(t)
-	current, older := openGate(mesh, "current", ProtocolVersion), openGate(mesh, "older", ProtocolVersion-1)
+	current, older := openGate(mesh, "current", ProtocolVersion), openGate(mesh, "older", OldestVersion-1)
 	current.Admit = func(peer.ID, *Hello) error { return protocol.ErrNotMember }
 	v := answerTo(t, current, older.ID, older.Self)
 	if v.Text != protocol.ErrNotMember.Error() || len(current.LegacyPeers()) != 0 {

@@ -18,9 +18,11 @@ import (
 // OldestRelease is the oldest release that may share a mesh with this one.
 const OldestRelease = "0.6.0"
 
-// ProtocolVersion is the version in a hello. OldestRelease was the first to send it, and a peer with a lower
-// one is refused.
-const ProtocolVersion = 3
+// ProtocolVersion is the version in a hello, and OldestVersion that of OldestRelease. A peer with a lower one is refused.
+const (
+	ProtocolVersion = 4
+	OldestVersion   = 3
+)
 
 // ErrOlder is returned by a handshake between an earlier release and this one.
 var ErrOlder = errors.New("earlier and later releases of meshnode do not mix: update the earlier one")
@@ -102,7 +104,7 @@ func (g *Gate) IsOlder(p peer.ID) bool {
 
 // checkRelease returns errUnsupported if the hello of a member comes from an earlier release.
 func (g *Gate) checkRelease(p peer.ID, h *Hello) error {
-	if h.Version >= ProtocolVersion {
+	if h.Version >= OldestVersion {
 		g.legacy.forget(p)
 		return nil
 	}
