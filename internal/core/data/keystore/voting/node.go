@@ -76,7 +76,9 @@ type Node struct {
 	checkedAt time.Time // when it last sent OpCheck
 	tooFew    since     // when a write first found too few voters
 	doubted   int64     // the time in the highest stamp of a write that may still take effect
+	contact   contact
 
+	running        atomic.Int64           // its reads and writes
 	examined       atomic.Pointer[survey] // the last one of the upkeep
 	lacksSuccessor atomic.Bool            // it is leaving, and the last upkeep has found no node to take its vote
 

@@ -27,9 +27,10 @@ type operation struct {
 	name   protocol.EntryName
 	change scheduler.Change // nil for a read
 
-	sent    []proposal // the entries that may have been stored, oldest first
-	result  *protocol.Entry
-	refusal error // of change
+	hasBegun bool
+	sent     []proposal // the entries that may have been stored, oldest first
+	result   *protocol.Entry
+	refusal  error // of change
 }
 
 // proposal is an entry that an operation has made.
@@ -59,6 +60,8 @@ func (n *Node) Read(ctx context.Context, name protocol.EntryName) (*protocol.Ent
 // Change atomically replaces the entry of a name with the result of change, which may be called more than once. It
 // fails like Read, and with the error of change. A node must run only one Change of a name at a time.
 func (n *Node) Change(ctx context.Context, name protocol.EntryName, change scheduler.Change) (*protocol.Entry, error) {
+	n.running.Add(1)
+	defer n.running.Add(-1)
 	o := &operation{name: name, change: change}
 	err := n.retry(ctx, voterWait, func(a *attempt) error { return o.try(ctx, a) })
 	if err == nil {
@@ -87,6 +90,9 @@ func (n *Node) Change(ctx context.Context, name protocol.EntryName, change sched
 func (o *operation) try(ctx context.Context, a *attempt) error {
 	if o.change != nil && a.awaitsGrowth(a.config) {
 		return errStalled
+	}
+	if next, own := o.beginAlone(a); own != nil {
+		return o.propose(ctx, a, next, own)
 	}
 	seen, err := a.look(ctx, o.name)
 	if err != nil {
@@ -120,6 +126,22 @@ func (o *operation) try(ctx context.Context, a *attempt) error {
 		return a.commit(ctx, seen)
 	}
 	return o.propose(ctx, a, next, seen)
+}
+
+// beginAlone returns what a write can propose at its first attempt without a look (glance.go), or nil.
+func (o *operation) beginAlone(a *attempt) (next *protocol.Entry, own *sighting) {
+	if o.change == nil || o.hasBegun {
+		return nil, nil
+	}
+	o.hasBegun = true
+	if own = a.glance(o.name); own == nil {
+		return nil, nil
+	}
+	next, refusal := o.change(own.newest.entry)
+	if refusal != nil { // only a committed entry may cause one
+		return nil, nil
+	}
+	return next, own
 }
 
 // findOwn returns the entry of this operation that is current, or that current descends from, if there is one.
@@ -202,6 +224,7 @@ func (a *attempt) look(ctx context.Context, name protocol.EntryName) (*sighting,
 			seen.newest, source = other, id
 		}
 	}
+	a.noteContact(seen)
 	if own := rs[a.id]; own != nil && own.Rows[0].Equal(seen.newest.row) {
 		source = a.id
 	}
@@ -237,5 +260,9 @@ func (a *attempt) store(ctx context.Context, row protocol.Row, parent protocol.S
 	if !parent.IsZero() {
 		q.Parent = &parent
 	}
-	return a.askAll(ctx, a.config.Nodes(), q)
+	rs, err := a.askAll(ctx, a.config.Nodes(), q)
+	if err == nil {
+		a.noteContact(seen)
+	}
+	return rs, err
 }

@@ -45,14 +45,15 @@ type Voter struct {
 	cfg  VoterConfig
 	disk Disk
 
-	mu       sync.Mutex
-	standing Standing
-	unsaved  bool   // the disk lacks a change of the State
-	written  uint64 // counts the writes to the disk
-	flushed  uint64 // how many of them are flushed
-	log      changeLog
-	sweep    uint64 // see Response.Sweep
-	sweptAt  Mark
+	mu        sync.Mutex
+	standing  Standing
+	unsaved   bool   // the disk lacks a change of the State
+	written   uint64 // counts the writes to the disk
+	flushed   uint64 // how many of them are flushed
+	flushedAt Mark   // the end of the log after those
+	log       changeLog
+	sweep     uint64 // see Response.Sweep
+	sweptAt   Mark
 
 	isSuspicious bool // a node has sent OpCheck
 	invitation   invitation
@@ -135,7 +136,7 @@ func (v *Voter) Flush() error {
 	if v.unsaved {
 		err = v.write(v.standing.State, nil)
 	}
-	written, flushed := v.written, v.flushed
+	written, flushed, end := v.written, v.flushed, v.log.end
 	v.mu.Unlock()
 	if err != nil || written == flushed {
 		return err
@@ -146,7 +147,9 @@ func (v *Voter) Flush() error {
 	}
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	v.flushed = max(v.flushed, written)
+	if written > v.flushed {
+		v.flushed, v.flushedAt = written, end
+	}
 	return nil
 }
 
