@@ -1,7 +1,6 @@
 package mesh
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -21,7 +20,7 @@ import (
 // admit checks the hello of p, and records p as a member if it is valid.
 func (m *Mesh) admit(p peer.ID, h *auth.Hello) error {
 	if h.Region == m.id.Region {
-		if err := cmp.Or(m.checkRoom(p), m.checkNewcomer(p, h)); err != nil {
+		if err := m.checkRoom(p); err != nil {
 			return err
 		}
 	}

@@ -129,7 +129,7 @@ func New(cfg Config) (*Mesh, error) {
 	m.gate = &auth.Gate{
 		ID: id.ID, Self: auth.Hello{Mesh: id.Mesh, Chain: id.Chain.Encode(), Region: id.Region, Version: auth.ProtocolVersion},
 		Roster: m.roster, Admit: m.admit, Refused: m.rejectedInbound, IsRemoved: m.isRemoved,
-		RefusedBy: m.refusedInbound, Older: m.noteOlder,
+		RefusedBy: m.refusedInbound, Older: m.noteOlder, HasVoters: cfg.HasVoters,
 		Removed:   func(proof []protocol.Signed) { m.revoker.Apply(proof) },
 		Connected: m.isConnected, Wrap: m.activity.Track,
 	}

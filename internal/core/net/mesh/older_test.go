@@ -148,7 +148,7 @@ func TestRegionWithVotersAdmitsNoStoringNewcomerOfThePreviousRelease(t *testing.
 
 		hasVoters.Store(true)
 		newcomerCfg := joining(t, current)
-		if err := awaitExit(t, launch(t, newcomerCfg, previous)); err == nil || !strings.Contains(err.Error(), errUpgraded.Error()) {
+		if err := awaitExit(t, launch(t, newcomerCfg, previous)); err == nil || !strings.Contains(err.Error(), "join again with the same token") {
 			t.Fatalf("the join ends with %v", err)
 		}
 

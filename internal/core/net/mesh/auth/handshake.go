@@ -113,6 +113,8 @@ type Gate struct {
 	// Older is called whenever a member of an earlier release is refused. first is false
 	// if that was known. It may be nil.
 	Older func(p peer.ID, first bool)
+	// HasVoters reports whether the region keeps its keys on voters. It may be nil.
+	HasVoters func() bool
 	// Connected reports whether p is connected. Unless relayed is set, only direct connections
 	// count.
 	Connected func(p peer.ID, relayed bool) bool
@@ -327,6 +329,9 @@ func (g *Gate) check(p peer.ID, h *Hello) error {
 	}
 	if err := protocol.CheckRegion(h.Region); err != nil {
 		return fmt.Errorf("%w: %w", protocol.ErrNotMember, err)
+	}
+	if err := g.checkNewcomer(p, h); err != nil {
+		return err
 	}
 	if err := g.Admit(p, h); err != nil {
 		return err

@@ -3,6 +3,7 @@ package auth
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
@@ -113,4 +114,25 @@ func (g *Gate) checkRelease(p peer.ID, h *Hello) error {
 		g.Older(p, first)
 	}
 	return errUnsupported
+}
+
+// errUpgraded is read by the user of the refused node.
+var errUpgraded = errors.New("all members run a release after " + OldestRelease +
+	", so a storing node of that release cannot join any more; update meshnode on it, and join again with the same token")
+
+// checkNewcomer keeps storing nodes of OldestRelease out of a region that has voters. They cannot reach the voters, and
+// would keep a second set of keys among themselves.
+func (g *Gate) checkNewcomer(p peer.ID, h *Hello) error {
+	isOldNewcomer := h.Version == OldestVersion && h.Region == g.Self.Region && !g.Roster.IsMember(p)
+	if !isOldNewcomer || g.HasVoters == nil || !g.HasVoters() {
+		return nil
+	}
+	chain, err := protocol.DecodeChain(h.Chain)
+	if err != nil {
+		return nil // Admit explains that
+	}
+	if roles, _ := chain.VerifyOwn(h.Mesh, p, g.Roster.Clock()); slices.Contains(roles, protocol.RoleStore) {
+		return errUpgraded
+	}
+	return nil
 }
