@@ -143,6 +143,7 @@ nav:
           - reference/dask.md
       - Shared files:
           - reference/files.md
+          - reference/keys.md
           - reference/mount.md
           - reference/fsspec.md
           - reference/ipfs.md
