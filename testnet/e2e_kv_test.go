@@ -131,7 +131,7 @@ func awaitConnections(t *testing.T, net *testnet.Net) {
 // TestOnlyKeysStopWithoutAQuorum cuts off a node, on which jobs and the tree go on.
 func TestOnlyKeysStopWithoutAQuorum(t *testing.T) {
 	t.Parallel()
-	simulate(t, testnet.Config{Nodes: 3}, func(t *testing.T, net *testnet.Net) {
+	simulate(t, testnet.Config{Nodes: 3, Funcs: map[string]node.Func{"copy": copyFunc}}, func(t *testing.T, net *testnet.Net) {
 		awaitVoters(t, net)
 		net.Partition([]int{0, 1}, []int{2})
 		began := time.Now()

@@ -112,14 +112,16 @@ func (m *removalMesh) remove(id peer.ID, o node.RemoveOptions) {
 	m.must(err)
 }
 
-// replaceServer moves everything from the server to the newcomer.
+// replaceServer moves everything from the server to the newcomer, except its vote: most voters are offline.
 func (m *removalMesh) replaceServer() {
 	m.t.Helper()
 	m.restart(newcomerNode, testnet.LoseDisk)
 	ctx, cancel := context.WithTimeout(m.t.Context(), 2*time.Minute)
 	defer cancel()
-	_, err := m.Node(serverNode).Drain(ctx, node.DrainOptions{Stay: true}, nil)
-	m.must(err)
+	st, err := m.Node(serverNode).Drain(ctx, node.DrainOptions{Stay: true}, nil)
+	if hasOnlyItsVote := st.VoteKept != "" && st.Undone() == st.VoteKept; !hasOnlyItsVote {
+		m.must(err)
+	}
 	m.Kill(serverNode)
 }
 
