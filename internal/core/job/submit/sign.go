@@ -41,12 +41,11 @@ func (s *Service) sign(m *protocol.Manifest) ([]byte, error) {
 	}
 }
 
-// mayHaveRoom returns the live storing nodes, except for those whose last load report shows them nearly full.
+// mayHaveRoom returns the live storing nodes, except for those that are known to be nearly full.
 func (s *Service) mayHaveRoom() []peer.ID {
 	roomy := slices.Clone(s.Cluster.Storing())
 	for _, m := range s.Cluster.Members() {
-		hasReported := len(m.Load.Has.Labels) > 0 // they include its level
-		if hasReported && m.Load.FreeDisk < minCoordinatorRoom {
+		if free, isKnown := s.Cluster.LastFree(m); isKnown && free < minCoordinatorRoom {
 			roomy = slices.DeleteFunc(roomy, func(id peer.ID) bool { return id == m.ID })
 		}
 	}

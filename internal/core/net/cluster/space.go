@@ -9,6 +9,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/internal/base/lifetime"
+	"github.com/meshnode/meshnode/internal/core/net/mesh/view"
 	"github.com/meshnode/meshnode/internal/core/net/rpc"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/scheduler"
@@ -56,6 +57,16 @@ func (c *Cluster) GossipedFree() map[peer.ID]int64 {
 		}
 	}
 	return out
+}
+
+// LastFree returns a member's free bytes according to its last load report. Until the first one arrives, which can take
+// seconds, it uses the member's last response to a probe.
+func (c *Cluster) LastFree(m view.Member) (free int64, isKnown bool) {
+	if hasReported := len(m.Load.Has.Labels) > 0; hasReported { // they include its level
+		return m.Load.FreeDisk, true
+	}
+	probed := c.spaceOf(m.ID)
+	return probed.Free, probed.boot == m.Boot && probed.Capacity > 0
 }
 
 // Capacities returns the capacities of the live members that can keep segments. It first asks those that
