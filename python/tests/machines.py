@@ -96,9 +96,13 @@ def mesh(root: Path, flags: Sequence[str] = ("--allow-exec",)) -> Iterator[Path]
 
 
 def restart(stack: contextlib.ExitStack, home: Path) -> None:
-    """Starts a worker of mesh again after it was killed, and waits until it sees all nodes and is a voter."""
+    """Starts a worker of mesh again after it was killed, and waits until it sees all nodes."""
     _start(stack, home, ["--allow-exec", "--slots", str(SLOTS)])
     wait(lambda: _ask(home, "peer", "ls").count("alive") == 1 + len(WORKERS), [home])
+
+
+def await_voters(home: Path) -> None:
+    """Waits until all nodes of mesh are voters, so that the keys outlast any one of them."""
     wait(lambda: len(json.loads(_ask(home, "status", "--json"))["voters"]["nodes"]) == 1 + len(WORKERS), [home])
 
 
