@@ -75,6 +75,19 @@ func TestRemovedJobsAreErased(t *testing.T) {
 	a.fails(1, `your job named "train" was removed`, "job", "rm", "train")
 }
 
+// The other nodes get the checkpoint from the drain, although no ledger lists it.
+func TestRemovedJobsAreErasedAfterADrain(t *testing.T) {
+	m, marker := newMachine(t), rand.Text()
+	nodes := m.startMesh("a", "b", "c")
+	jobs := nodes[0].submitMarked(marker)
+	nodes[0].must("drain", "--stay")
+
+	nodes[1].must(append([]string{"job", "rm"}, jobs...)...)
+	for _, p := range nodes {
+		p.wantErased(marker)
+	}
+}
+
 // A node of the latest release keeps a removed job, and erases it after its update.
 func TestUpdatedNodeErasesRemovedJobs(t *testing.T) {
 	needs.Time(t, "it builds an earlier release")
@@ -96,6 +109,7 @@ func TestUpdatedNodeErasesRemovedJobs(t *testing.T) {
 	a.wantErased(marker)
 
 	m.bin = current
-	m.update(old).wantErased(marker)
+	old.kill() // at a stop, that release may hand over the checkpoint without naming its job
+	m.startUpdated(old).wantErased(marker)
 	a.wantErased(marker)
 }

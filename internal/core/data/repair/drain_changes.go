@@ -21,6 +21,9 @@ func (d *drain) withdrawUnneeded(ctx context.Context, batch replica.Placement, f
 	if len(failed) == 0 || !job.Defined() {
 		return failed, nil
 	}
+	if d.isOfNoLedger(batch) {
+		return d.excuseRemoved(ctx, batch, failed), nil
+	}
 	d.Loop.cfg.Jobs.CatchUp(ctx, job)
 	items, _, err := d.Loop.cfg.Jobs.Items(ctx, job)
 	if err != nil {

@@ -139,6 +139,9 @@ func (d *drain) inventory(ctx context.Context) ([]*scheduler.Survey, error) {
 	if err != nil {
 		return nil, err
 	}
+	if d.leasedFor, err = d.Loop.cfg.Replicas.Leases.OfJobsAlone(); err != nil {
+		return nil, err
+	}
 	surveys, cached, err := d.Loop.inventory(ctx, jobs, d.pinned, !d.options.Last)
 	d.cached = cached
 	d.skipDeadCheckpoints(ctx, surveys)
@@ -197,7 +200,9 @@ func (d *drain) plan(ctx context.Context, surveys []*scheduler.Survey) []replica
 		var placements []scheduler.RepairPlacement
 		d.Loop.read(func(_ time.Time, m *scheduler.Repair) { placements = m.PlanDrain(*s, d.options.Last) })
 		for _, p := range placements {
-			batches = append(batches, d.Loop.batches(ctx, p)...)
+			for _, batch := range d.Loop.batches(ctx, p) {
+				batches = append(batches, d.attribute(batch)...)
+			}
 			for _, c := range p.Roots {
 				d.addRoot(c, drainedRoot{size: d.Loop.sizeOf(ctx, c, p.Kind)})
 			}

@@ -24,6 +24,8 @@ type drain struct {
 	pinned  map[protocol.CID]int  // the requested whole copies
 	pieces  []scheduler.Item      // of pinned spread content, that this node holds
 	cached  map[protocol.CID]bool // the roots of the last inventory that nothing keeps
+	// leasedFor has the jobs of each root in the last inventory that only the leases of jobs keep.
+	leasedFor map[protocol.CID][]protocol.CID
 
 	reclaiming atomic.Bool
 	reclaimed  chan struct{} // closed when reclaim has finished

@@ -2,12 +2,15 @@ package repair
 
 import (
 	"context"
+	"errors"
 	"maps"
 	"slices"
 	"strings"
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/core/data/pins"
@@ -39,6 +42,9 @@ type region struct {
 
 	checkpoints checkpoints
 }
+
+// removedJob is a job for which no node takes a copy.
+var removedJob = cidOf("removed")
 
 type job struct {
 	needed   []scheduler.Item
@@ -206,12 +212,13 @@ func (r *region) Items(_ context.Context, id protocol.CID) ([]scheduler.Item, []
 	return slices.Clone(r.jobs[id].needed), r.jobs[id].obsolete, nil
 }
 
-func (r *region) CatchUp(_ context.Context, id protocol.CID) {
+func (r *region) CatchUp(_ context.Context, id protocol.CID) (isRemoved bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if j, changed := r.current[id]; changed {
 		r.jobs[id] = j
 	}
+	return id == removedJob
 }
 
 func (r *region) List(_ context.Context, _ protocol.Space, prefix string) (map[string]*protocol.Entry, error) {
@@ -235,6 +242,13 @@ func (r *region) HandAll(ctx context.Context) error                       { retu
 type ledgers struct {
 	replicatest.NoLedgers
 	r *region
+}
+
+func (l ledgers) CheckReceipts(ctx context.Context, from peer.ID, q *protocol.Hold) (func() error, error) {
+	if q.For == removedJob {
+		return nil, errors.New("the job was removed")
+	}
+	return l.NoLedgers.CheckReceipts(ctx, from, q)
 }
 
 func (l ledgers) Vouched(_ context.Context, id protocol.CID, _ []protocol.CID) map[protocol.CID]bool {

@@ -60,7 +60,7 @@ type Jobs interface {
 	// the job no longer needs.
 	Items(ctx context.Context, job protocol.CID) (needed []scheduler.Item, obsolete []protocol.CID, err error)
 	// CatchUp asks a job's coordinators what it has stopped needing, so that Items reflects that.
-	CatchUp(ctx context.Context, job protocol.CID)
+	CatchUp(ctx context.Context, job protocol.CID) (isRemoved bool)
 	// Receipts returns the receipts that must accompany copies of a job's results.
 	Receipts(ctx context.Context, job protocol.CID) replica.Receipts
 	// SyncLedger starts copying a job's ledger to its current coordinators.

@@ -163,7 +163,10 @@ func (c *Collector) owners(ctx context.Context) (*owners, error) {
 
 // ofLease returns the owner of a lease, or nil for those of pins and pieces, whose names do not tell.
 func (o *owners) ofLease(name string) *storage.Kept {
-	kind, rest, _ := strings.Cut(name, "/")
+	if job, ok := replica.JobOfLease(name); ok {
+		return o.job(job)
+	}
+	kind, _, _ := strings.Cut(name, "/")
 	switch kind + "/" {
 	case replica.PinLeasePrefix, replica.SegmentLeasePrefix:
 		return nil
@@ -171,11 +174,6 @@ func (o *owners) ofLease(name string) *storage.Kept {
 		return &o.held
 	case lease.OpenPrefix: // it has no name or pin that a user could remove
 		return &o.writes
-	case replica.JobLeasePrefix, replica.CheckpointLeasePrefix, replica.ReportLeasePrefix:
-		text, _, _ := strings.Cut(rest, "/")
-		if job, err := protocol.ParseCID(text); err == nil {
-			return o.job(job)
-		}
 	}
 	return &o.files // an earlier release has stored it
 }

@@ -3,6 +3,7 @@ package replica
 import (
 	"context"
 	"errors"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -39,6 +40,18 @@ const (
 )
 
 func jobLeases(job protocol.CID) string { return JobLeasePrefix + job.String() + "/" }
+
+// JobOfLease returns the job to which a lease belongs, if there is one.
+func JobOfLease(name string) (job protocol.CID, ok bool) {
+	kind, rest, _ := strings.Cut(name, "/")
+	switch kind + "/" {
+	case JobLeasePrefix, CheckpointLeasePrefix, ReportLeasePrefix:
+		text, _, _ := strings.Cut(rest, "/")
+		job, err := protocol.ParseCID(text)
+		return job, err == nil
+	}
+	return "", false
+}
 
 // Leases keeps the copies that were placed on this node until their pin or their job no longer needs
 // them. It sends no messages, and is safe for concurrent use.
@@ -88,6 +101,27 @@ func (s *Leases) JobsByRoot() (map[protocol.CID][]protocol.CID, error) {
 		}
 		return nil
 	})
+	return jobs, err
+}
+
+// OfJobsAlone returns the jobs of each whole DAG whose leases all belong to jobs, including those of checkpoints.
+func (s *Leases) OfJobsAlone() (map[protocol.CID][]protocol.CID, error) {
+	jobs, hasOtherLease := map[protocol.CID][]protocol.CID{}, map[protocol.CID]bool{}
+	err := s.store.Leases(func(l storage.Lease) error {
+		job, ofJob := JobOfLease(l.Name)
+		for _, root := range l.Roots {
+			if ofJob {
+				jobs[root] = append(jobs[root], job)
+			} else {
+				hasOtherLease[root] = true
+			}
+		}
+		return nil
+	})
+	maps.DeleteFunc(jobs, func(root protocol.CID, _ []protocol.CID) bool { return hasOtherLease[root] })
+	for root, all := range jobs { // a job may have several leases on a root
+		jobs[root] = slices.Compact(slices.Sorted(slices.Values(all)))
+	}
 	return jobs, err
 }
 

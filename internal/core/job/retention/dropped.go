@@ -10,18 +10,19 @@ import (
 
 // CatchUp implements repair.Jobs. A draining node coordinates nothing, so it is not sent the fact with
 // which a schedule drops its old runs, and may miss a removal. If no node answers, nothing changes.
-func (p *Policy) CatchUp(ctx context.Context, job protocol.CID) {
+func (p *Policy) CatchUp(ctx context.Context, job protocol.CID) (isRemoved bool) {
 	asking, cancel := context.WithTimeout(ctx, lookupsWait)
 	defer cancel()
 	st, err := p.Lookup(asking, job)
 	if err != nil {
 		p.Logger.Debug("failed to ask what a job still needs", "job", job, "error", err)
-		return
+		return false
 	}
 	p.reported.add(job, st.Schedule.Dropped)
 	if st.Removal != nil {
 		p.applyRemoval(ctx, st)
 	}
+	return st.Removal != nil
 }
 
 // droppedRuns remembers the runs that coordinators have reported as dropped. They only grow, and only
