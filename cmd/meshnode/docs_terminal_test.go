@@ -25,6 +25,7 @@ type terminal struct {
 	input   io.Writer
 	exited  chan struct{}
 	scripts int
+	isQuiet bool // a warning of meshnode fails the test
 }
 
 // openTerminal starts bash, and kills it with its children when the test ends. Its user must be able to reach dir.
@@ -66,8 +67,12 @@ func (term *terminal) run(t *testing.T, script string, status int) string {
 	if got := term.wait(t, result); got != strconv.Itoa(status) {
 		t.Fatalf("%s\nwant status %d, got: %s\n%s%s", script, status, got, textOf(t, stdout), textOf(t, stderr))
 	}
-	if said := textOf(t, stderr); said != "" {
+	said := textOf(t, stderr)
+	if said != "" {
 		t.Logf("standard error:\n%s", said)
+	}
+	if term.isQuiet && strings.Contains(said, "meshnode: warning:") {
+		t.Errorf("%s\nprints a warning", script)
 	}
 	return textOf(t, stdout)
 }

@@ -150,6 +150,7 @@ func (r *recipe) openTerminal() {
 	bash := exec.Command("ip", "netns", "exec", r.lan.space("laptop"), r.root+"/on-laptop", "bash")
 	bash.Dir = r.root
 	r.term = openTerminal(t, bash, r.root, limit)
+	r.term.isQuiet = true
 	r.sh(fmt.Sprintf(`mkdir ~/work ~/bin
 		cd ~/work
 		ln -s %q ~/bin
