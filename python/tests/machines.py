@@ -102,7 +102,10 @@ def restart(stack: contextlib.ExitStack, home: Path) -> None:
 
 
 def await_voters(home: Path) -> None:
-    """Waits until all nodes of mesh are voters, so that the keys outlast any one of them."""
+    """Waits until all nodes of mesh are voters, so that the keys outlast any one of them.
+
+    The node that is asked must have stayed up, because one that restarts still lists the voters from before.
+    """
     wait(lambda: len(json.loads(_ask(home, "status", "--json"))["voters"]["nodes"]) == 1 + len(WORKERS), [home])
 
 

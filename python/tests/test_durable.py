@@ -555,7 +555,7 @@ class TestOwnMesh(ProgramTest):
             self.assertEqual((int(first), each_once), (count + 1, "True"))
             count = int(last)
             machines.restart(self.stack, self.root / name)
-            machines.await_voters(self.root / name)
+            machines.await_voters(self.root / "laptop")
 
         os.kill(int((self.root / "laptop" / "pid").read_text()), signal.SIGKILL)
         shutil.rmtree(self.node_folder, ignore_errors=True)
