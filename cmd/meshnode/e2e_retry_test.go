@@ -167,6 +167,11 @@ func retryAsksAboutCheckpoint(u userDir) {
 	u.expect(1, "resuming from 1 checkpoint", "job", "retry", "--wait", "--resume", job)
 	saved("a\na\nb\n")
 
+	if err := os.Remove(filepath.Join(u.dir, "rows")); err != nil {
+		u.Fatal(err)
+	}
+	u.expect(1, `you have removed "rows", which the checkpoint has changed`, "job", "retry", "--resume", job)
+
 	u.put("rows=mine\n")
 	u.expect(1, `both you and the checkpoint have changed "rows"`, "job", "retry", "--resume", job)
 	u.expect(1, "rerunning", "job", "retry", "--wait", "--resume=false", job)

@@ -226,7 +226,7 @@ func (s *search) addOutput(m shelltext.Mention, isAliased bool) {
 		named.Outputs = append(named.Outputs, m.Path)
 	case m.Use == shelltext.Appends && !s.isMade(m.Path):
 		named.Appends = append(named.Appends, m.Path)
-		if s.isTested(m.Path) { // the command may start the file with a header
+		if s.isTestedBefore(m) { // the command may start the file with a header
 			named.Outputs = append(named.Outputs, m.Path)
 		}
 	case m.Use == shelltext.Names && isNewHidden:
@@ -245,8 +245,10 @@ func (s *search) addOutput(m shelltext.Mention, isAliased bool) {
 	}
 }
 
-func (s *search) isTested(name string) bool {
-	return slices.Contains(s.mentions, shelltext.Mention{Path: name, Use: shelltext.Reads, Optional: true})
+// isTestedBefore reports whether the command may check that a file exists before it first makes a mention of it.
+func (s *search) isTestedBefore(m shelltext.Mention) bool {
+	earlier := s.mentions[:max(0, slices.Index(s.mentions, m))]
+	return slices.Contains(earlier, shelltext.Mention{Path: m.Path, Use: shelltext.Reads, Optional: true})
 }
 
 func startsAtHome(name string) bool {

@@ -198,7 +198,7 @@ func (p *pendingFile) compare(old fs.FileInfo, local localState) versions {
 	if isCommand && !v.same && isUnseen {
 		role := command.role()
 		isReplacement := role == Output && p.returned.Added == 0
-		v.isOutput = role == Log || isReplacement || shellcmd.InCache(p.returned.Name)
+		v.isOutput = role == Private || isReplacement || shellcmd.InCache(p.returned.Name)
 	}
 	if v.local.isChange() && v.local != localUnsent {
 		v.unchanged = p.task.isUnchanged(p.temp)

@@ -39,7 +39,7 @@ type Role int
 const (
 	Unnamed Role = iota // the command may have meant to read it, or to append to it
 	Output              // the command replaces it, or a --return other than that of all changes selects it
-	Log                 // it has what the command has printed
+	Private             // it is the command's alone: its log, or a file in the directory that keeps an array's task apart
 )
 
 // Original is an entry as it was sent, or as an earlier job returned it.

@@ -90,7 +90,7 @@ func (p *pendingFile) join(old fs.FileInfo, local localState) (joined bool, err 
 func (p *pendingFile) foreignLog(v appended.Version, command *byContent, old fs.FileInfo, local localState) *sharedLog {
 	r := p.r
 	isSender := r.Existing == BackUp || r.Existing == Refuse && r.Memory.isSender
-	mayReplace := command.role() == Log || p.returned.Added == 0 && command.role() == Output
+	mayReplace := command.role() == Private || p.returned.Added == 0 && command.role() == Output
 	if !isSender || mayReplace || r.Memory.wasFetched(r.key(p.to)) {
 		return nil
 	}

@@ -91,8 +91,8 @@ func (t *Task) Role(reported string) receive.Role {
 	e := t.command
 	name := e.NameInTask(reported)
 	switch {
-	case e.IsLog(name):
-		return receive.Log
+	case e.IsLog(name), inputName(e, reported) == "":
+		return receive.Private
 	case e.Named.IsOutput(name), shellcmd.InCheckpoint(name, e.OwnCheckpointDir()):
 		return receive.Output
 	}

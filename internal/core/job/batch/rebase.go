@@ -20,7 +20,7 @@ import (
 
 // A file that a retry names counts instead of the versions of its checkpoints and its dependencies. A file that only
 // comes along, in a folder or an update, may be an output that is ahead of the checkpoint. If the checkpoint has
-// another version of it, the retry is refused.
+// another version of it, the retry is refused. So it is if the checkpoint has changed a file that the user has removed.
 
 // listChanges sets e.named and e.inFolders. Sent has the entries of job.sharedFiles before any was replaced.
 func (e *edit) listChanges(c *shellcmd.Command, sent map[string]fileset.Entry) {
@@ -89,6 +89,9 @@ func (e *edit) override(m *protocol.Manifest, current *api.CurrentFiles) {
 // rebase replaces each of some local checkpoints with one that lacks the named files. It fails if a checkpoint has
 // its own version of another file that has changed.
 func (s *Service) rebase(ctx context.Context, roots map[int]protocol.CID, e *edit) error {
+	if err := s.checkRemovals(ctx, roots, e); err != nil {
+		return err
+	}
 	if len(e.named)+len(e.inFolders) == 0 {
 		return nil
 	}
@@ -108,6 +111,31 @@ func (s *Service) rebase(ctx context.Context, roots map[int]protocol.CID, e *edi
 	if len(contested) > 0 {
 		return fmt.Errorf("%w: both you and the checkpoint have changed %s; name each with --file to resume with your version, "+
 			"or pass --resume=false to start over", api.ErrInput, quoteNames(e.fromWorkDir(contested)))
+	}
+	return nil
+}
+
+// checkRemovals fails if one of some local checkpoints would bring back a file that the user has removed.
+func (s *Service) checkRemovals(ctx context.Context, roots map[int]protocol.CID, e *edit) error {
+	if len(e.update.gone) == 0 {
+		return nil
+	}
+	removals := merge.Listing{}
+	for name := range e.update.gone {
+		removals[path.Join(e.workDir, name)] = checkpoint.Removed
+	}
+	var contested []string
+	for _, root := range roots {
+		_, conflicts, err := s.Checkpoints.Rebase(ctx, root, removals, merge.Theirs, e.put)
+		if err != nil {
+			return fmt.Errorf("reading a checkpoint: %w", err)
+		}
+		contested = append(contested, conflicts...)
+	}
+
+	if len(contested) > 0 {
+		return fmt.Errorf("%w: you have removed %s, which the checkpoint has changed; pass --resume=false to start over, "+
+			"or retry the job from another directory to resume with its stored files", api.ErrInput, quoteNames(e.fromWorkDir(contested)))
 	}
 	return nil
 }

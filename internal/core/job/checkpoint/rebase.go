@@ -18,6 +18,9 @@ const (
 	contestedVersion merge.Version = "contested" // a path on which ranks differ
 )
 
+// Removed is the version of an input that a retry no longer has.
+const Removed merge.Version = ""
+
 // VersionOf identifies a file or a link for Rebase.
 func VersionOf(e fileset.Entry) merge.Version {
 	switch {
@@ -76,7 +79,9 @@ func (c *contents) rebase(inputs merge.Listing, winner merge.Outcome) (conflicts
 		outputs.addVersions(saved)
 		trees = append(trees, outputs.common)
 	}
-	merged, conflicts := merge.Merge(base, inputs, saved, winner)
+	present := maps.Clone(inputs)
+	maps.DeleteFunc(present, func(_ string, v merge.Version) bool { return v == Removed })
+	merged, conflicts := merge.Merge(base, present, saved, winner)
 	if winner != merge.Ours || len(conflicts) == 0 {
 		return conflicts, false
 	}

@@ -31,3 +31,13 @@ func TestRebase(t *testing.T) {
 		}
 	}
 }
+
+func TestRebaseOnRemovals(t *testing.T) {
+	c := contents{common: tree{"changed": {File: shellcmd.File{Link: "a"}}}}
+	c.removed = []string{"gone"}
+
+	conflicts, _ := c.rebase(merge.Listing{"changed": Removed, "gone": Removed, "untouched": Removed}, merge.Theirs)
+	if !slices.Equal(conflicts, []string{"changed"}) {
+		t.Errorf("the conflicts are %q, want only the file that the checkpoint has changed", conflicts)
+	}
+}

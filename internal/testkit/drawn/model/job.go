@@ -118,13 +118,15 @@ func (j *Job) selectFrom(local program.Tree) program.Tree {
 	selected := program.Tree{}
 	for path, content := range local {
 		isCheckpoint := j.Script.OwnCheckpoint && path == j.Script.CheckpointFile()
-		isNamed := path == j.Op.Value(story.File) || isCheckpoint || j.needs(path)
-		if j.IsProject() || isNamed {
+		if j.IsProject() || isCheckpoint || j.names(path) {
 			selected[path] = content
 		}
 	}
 	return selected
 }
+
+// names reports whether the job asks for a path, with --file or in its script.
+func (j *Job) names(path string) bool { return path == j.Op.Value(story.File) || j.needs(path) }
 
 // needs reports whether the job's script names a path whose local version may matter.
 func (j *Job) needs(path string) bool {
@@ -259,7 +261,14 @@ func (j *Job) mayBeRefused() bool {
 	mayLackCheckpoint := j.Op.Has(story.Resume)
 	hasSharedCheckpoint := j.Script.OwnCheckpoint && j.Op.Has(story.Array)
 	cannotFindService := j.Op.Has(story.Update) && j.Owner.Has(story.Lite) // that takes the feature of access
-	return mayLackCheckpoint || hasSharedCheckpoint || cannotFindService
+	return mayLackCheckpoint || hasSharedCheckpoint || cannotFindService || j.readsEarlierCommand()
+}
+
+// readsEarlierCommand reports whether the commands of each run in turn, and read a file that they also write.
+func (j *Job) readsEarlierCommand() bool {
+	runsInTurn := j.Kind() == story.Each && j.Op.Has(story.AtOnce) && len(j.Indexes()) > 1
+	writesInput := func(step program.Step) bool { return step.Writes() && j.does(program.Read, step.Arg) }
+	return runsInTurn && slices.ContainsFunc(j.Script.Steps, writesInput)
 }
 
 // HasReason reports whether the messages of a command that has failed say anything, and finish their sentence.

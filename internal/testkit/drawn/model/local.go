@@ -120,7 +120,8 @@ func (j *Job) namedReturn() string {
 // taskDir returns the prefix under which a task's files arrive.
 func (j *Job) taskDir(index string) string {
 	isArray := j.Kind() == story.Script && j.Op.Has(story.Array)
-	if isArray && j.Op.Has(story.Return) {
+	hasSharedCheckpoint := j.Script.OwnCheckpoint && !j.IsProject()
+	if isArray && (j.Op.Has(story.Return) || hasSharedCheckpoint) {
 		return "task-" + index + "/"
 	}
 	return ""
@@ -192,11 +193,17 @@ func (j *Job) predict(start program.Tree, ends []state) prediction {
 // addition returns what a task has added to a file, if it has only appended.
 func (j *Job) addition(path, before, after string) string {
 	added, extends := strings.CutPrefix(after, before)
-	mayHaveHeader := before == "" && j.does(program.Write, path)
+	mayHaveHeader := before == "" && (j.does(program.Write, path) || j.readsBeforeAppending(path))
 	if !extends || mayHaveHeader || !strings.HasPrefix(added, "+") {
 		return ""
 	}
 	return added
+}
+
+// readsBeforeAppending reports whether the job's script can tell that it starts a new file.
+func (j *Job) readsBeforeAppending(path string) bool {
+	read := slices.Index(j.Script.Steps, program.Step{Verb: program.Read, Arg: path})
+	return read >= 0 && read < slices.Index(j.Script.Steps, program.Step{Verb: program.Append, Arg: path})
 }
 
 // add merges a task's version of a file with those of the earlier tasks.

@@ -97,9 +97,11 @@ func (c *comparison) compare() {
 	}
 
 	start := j.start()
+	isContested := func(path string) bool { return strings.Contains(r.Messages, "a job before it have changed "+path) }
 	switch {
 	case len(start.conflicts) > 0:
 		c.checkConflict(start)
+	case r.Verdict == Failed && slices.ContainsFunc(start.claimed, isContested):
 	case start.isCertain && c.isDetermined():
 		c.compareFiles(start)
 	}

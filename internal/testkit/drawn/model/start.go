@@ -12,7 +12,10 @@ import (
 // start is the directory in which a job's tasks begin.
 type start struct {
 	files     program.Tree
-	conflicts []string          // the paths that both the user and a dependency have changed
+	conflicts []string // the paths that both the user and a dependency have changed
+	// claimed has the paths that the job names, and that the user has from another job than the dependency. Each is a
+	// conflict unless it is older than that dependency, and the model does not know when a job has written a file.
+	claimed   []string
 	traits    map[string]string // by path, why it has its version, where the user and a dependency disagree
 	isCertain bool              // false if the manual leaves the content open
 }
@@ -52,7 +55,7 @@ func (j *Job) start() start {
 func (j *Job) isForeign(name string, sources map[string]*Job) bool {
 	isDependency := func(other *Job) bool { return slices.Contains(j.dependencies(), other) }
 	isUnrelated := j.knowledge.isOnlyFetched(name, j.sent[name]) && !j.knowledge.hasFetched(name, j.sent[name], isDependency)
-	if !isUnrelated || name == j.Op.Value(story.File) {
+	if !isUnrelated || j.names(name) {
 		return false
 	}
 	for result, source := range sources {
@@ -84,8 +87,12 @@ func (s *start) merge(j *Job, path string, source *Job) {
 			s.traits[path] = "removed-by-dependency"
 		}
 		isOutdated := source.outcome.start.files[path] == "" && source.firstAttempt().knowledge.isEdit(ours)
-		if !j.isBase(path, ours) && !knowledge.isOnlyFetched(path, ours) && !isOutdated {
+		switch {
+		case j.isBase(path, ours), isOutdated:
+		case !knowledge.isOnlyFetched(path, ours):
 			s.conflicts = append(s.conflicts, path)
+		case j.names(path):
+			s.claimed = append(s.claimed, path)
 		}
 	}
 }

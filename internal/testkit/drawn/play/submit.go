@@ -253,7 +253,7 @@ func (p *player) isWorthRetrying(j *model.Job) bool {
 }
 
 // asksToChoose matches the refusals of a retry whose checkpoint does not fit the current files.
-var asksToChoose = regexp.MustCompile(`its files have changed since|both you and the checkpoint have changed`)
+var asksToChoose = regexp.MustCompile(`its files have changed since|both you and the checkpoint|which the checkpoint has changed`)
 
 // retry repeats a job that has ended without success. The user names the job Of, even if that has been retried before.
 func (p *player) retry(op story.Op) bool {
