@@ -13,6 +13,10 @@ import (
 	"testing"
 
 	"github.com/parquet-go/parquet-go"
+
+	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/server/localapi"
+	"github.com/meshnode/meshnode/protocol"
 )
 
 // TestTables runs sort --csv, join --csv and a job file over local files and the shared tree.
@@ -104,6 +108,7 @@ func checkAmbiguousTables(t *testing.T, dir string, submitter, other *process) {
 			refuses(p, "job", "wait", id, "--json")
 			refuses(p, "job", "result", id)
 			refuses(p, "job", "result", id, "--parts", "--out", out)
+			checkAPIRefuses(t, p, id)
 		}
 
 		describe("types: {k: text}")
@@ -111,6 +116,27 @@ func checkAmbiguousTables(t *testing.T, dir string, submitter, other *process) {
 		other.must("job", "wait", id)
 		if got := other.must("job", "result", id); !slices.Equal(sortedRows(got), sortedRows(c.asText)) {
 			t.Errorf("%s: with a type, got %q, want %q", c.verb, got, c.asText)
+		}
+	}
+}
+
+// checkAPIRefuses asks a node for an ambiguous result over HTTP, without the command line's own check.
+func checkAPIRefuses(t *testing.T, p *process, id string) {
+	c, err := localapi.Dial(p.home)
+	if err != nil {
+		t.Fatal(err)
+	}
+	job, err := protocol.ParseCID(id)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var text strings.Builder
+	_, resultErr := c.Result(t.Context(), job, &text)
+	_, partsErr := c.Parts(t.Context(), job)
+	_, treeErr := c.Tree().NameResult(t.Context(), job, "/ambiguous.csv", false)
+	for _, err := range []error{resultErr, partsErr, treeErr} {
+		if !errors.Is(err, api.ErrJobFailed) || !strings.Contains(err.Error(), "the result is not valid") || text.Len() > 0 {
+			t.Errorf("on %s: got %q and the error %v", p.name, text.String(), err)
 		}
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
@@ -15,6 +16,7 @@ import (
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/lifetime"
 	"github.com/meshnode/meshnode/internal/core/data/replica"
+	"github.com/meshnode/meshnode/internal/core/job/tablecheck"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage"
 )
@@ -54,7 +56,8 @@ func (c *Client) recentState(ctx context.Context, job protocol.CID) (protocol.Jo
 }
 
 // Finished returns the state of a job that has a result. It fails with api.ErrUnknownJob,
-// api.ErrNotFinished and api.ErrJobFailed, and for a service with api.ErrInput.
+// api.ErrNotFinished and api.ErrJobFailed, and for a service with api.ErrInput. A job whose tables have more than
+// one meaning counts as failed.
 func (c *Client) Finished(ctx context.Context, job protocol.CID) (protocol.JobState, error) {
 	s, err := c.recentState(ctx, job)
 	s = c.CheckBasis(ctx, s)
@@ -68,7 +71,26 @@ func (c *Client) Finished(ctx context.Context, job protocol.CID) (protocol.JobSt
 	case !s.Root.Defined():
 		return s, fmt.Errorf("%w: %d of %d tasks are done", api.ErrNotFinished, s.Done, s.Total)
 	}
-	return s, nil
+	return s, c.checkTables(ctx, s)
+}
+
+// checkTables applies tablecheck.Check to a job that has a result.
+func (c *Client) checkTables(ctx context.Context, s protocol.JobState) error {
+	if s.Kind().Traits().Commands {
+		return nil
+	}
+	m, err := c.manifest(ctx, s)
+	if err != nil {
+		return tablecheck.Unchecked(err)
+	}
+	counters := func() ([]api.Counter, error) {
+		runs := c.Runs(ctx, s)
+		if !slices.ContainsFunc(runs, func(r protocol.TaskRun) bool { return r.Counts }) {
+			return nil, tablecheck.ErrNoRuns
+		}
+		return sumCounters(runs), nil
+	}
+	return tablecheck.Check(ctx, tablecheck.Job{Manifest: m, Cat: c.writeRoot, Counters: counters})
 }
 
 // Result writes a job's result to w. Provisional reports that it does not have all its copies yet.

@@ -16,6 +16,7 @@ import (
 	"github.com/meshnode/meshnode/internal/core/data/replica"
 	"github.com/meshnode/meshnode/internal/core/job/catalog"
 	"github.com/meshnode/meshnode/internal/core/job/ledger"
+	"github.com/meshnode/meshnode/internal/core/job/tablecheck"
 	"github.com/meshnode/meshnode/internal/core/net/cluster"
 	"github.com/meshnode/meshnode/internal/core/net/mesh/view"
 	"github.com/meshnode/meshnode/protocol"
@@ -211,12 +212,12 @@ func (j jobData) items() (needed []scheduler.Item, obsolete []protocol.CID) {
 }
 
 // recordOf returns a job's record, if it has one. The envelope of its variables belongs to that, because it may have the
-// key of the code in the record and in the results.
+// key of the code in the record and in the results. The record of a job on tables has only the names of its keys.
 func recordOf(m *protocol.Manifest) []protocol.CID {
 	switch {
 	case !m.Record.Defined():
 		return nil
-	case m.Secrets != nil && m.Secrets.Env:
+	case m.Secrets != nil && m.Secrets.Env && !tablecheck.Applies(m):
 		return []protocol.CID{m.Record, m.Secrets.Envelope}
 	}
 	return []protocol.CID{m.Record}

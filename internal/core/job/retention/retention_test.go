@@ -333,3 +333,13 @@ func TestManifestIsVerifiedUntilJobHasEnded(t *testing.T) {
 		t.Error("verified the signature of an ended job again")
 	}
 }
+
+func TestTableKeysDoNotKeepVariables(t *testing.T) {
+	m := jobtest.Manifest(1)
+	m.Record = block("record")
+	m.Secrets = &protocol.Secrets{Envelope: block("envelope"), Env: true}
+	m.Stages[0].Steps[0] = protocol.Program{Kind: protocol.Builtin, Func: "table-group"}
+	if got := recordOf(m); !slices.Equal(got, []protocol.CID{m.Record}) {
+		t.Errorf("got %v, want only the record %v", got, m.Record)
+	}
+}
