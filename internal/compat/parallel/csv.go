@@ -2,9 +2,11 @@ package parallel
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"github.com/meshnode/meshnode/internal/base/stream"
@@ -35,17 +37,47 @@ func (s *scanner) table(limit int) (names Record, rows []Record, err error) {
 
 // csvReader returns a reader whose next row is the header.
 func (s *scanner) csvReader() (*csvfile.Reader, error) {
-	separator, _ := s.format.Columns.LiteralPrefix()
-	trimsBothSides := strings.Contains(s.format.Trim, "l") && strings.Contains(s.format.Trim, "r")
 	text := s.text()
-
 	var head bytes.Buffer
-	layout, err := csvfile.Format{Comma: separator, Trim: trimsBothSides}.Detect(csvfile.Head(text, &head))
+	start := csvfile.Head(text, &head)
+
+	separator, _ := s.format.Columns.LiteralPrefix()
+	named, err := namedSeparators(s.format.Template, start)
+	if err != nil {
+		return nil, err
+	}
+	if len(named) == 1 && named[0] != separator {
+		separator = named[0]
+		s.format.Trim = cmp.Or(s.format.Trim, "lr") // as with --colsep
+	}
+
+	trimsBothSides := strings.Contains(s.format.Trim, "l") && strings.Contains(s.format.Trim, "r")
+	layout, err := csvfile.Format{Comma: separator, Trim: trimsBothSides}.Detect(start)
 	if err != nil {
 		return nil, err
 	}
 	reader := csvfile.NewReader(io.MultiReader(&head, text), layout.Dialect)
 	return reader, reader.SkipLines(layout.Skip)
+}
+
+// namedSeparators returns the separators with which a file's header has a column that a template names. Head is as for
+// csvfile.Format.Detect.
+func namedSeparators(template string, head func(int64) ([]byte, error)) (named []string, err error) {
+	if template == "" {
+		return nil, nil
+	}
+	template = strings.ToLower(template)
+	isNamed := func(name string) bool { return namesColumn(template, strings.ToLower(strings.TrimSpace(name))) }
+	for _, separator := range usualSeparators {
+		layout, err := csvfile.Format{Comma: separator.text}.Detect(head)
+		if _, misfits := errors.AsType[*csvfile.LineError](err); err != nil && !misfits {
+			return nil, err
+		}
+		if slices.ContainsFunc(layout.First, isNamed) {
+			named = append(named, separator.text)
+		}
+	}
+	return named, nil
 }
 
 // text returns the scanner's lines as a stream, which so has the limits of every source.

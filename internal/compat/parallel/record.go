@@ -35,6 +35,9 @@ type Format struct {
 	// Text means that a file may have a byte order mark, CRLF line endings if its first line has one, and CR line
 	// endings if it has no others.
 	Text bool
+	// Template is the text that names the columns, if the user has left their separator open. The header of a file
+	// may then show another separator than Columns.
+	Template string
 
 	table  bool // it is a spreadsheet with a header
 	quoted bool // its header has quotes; see splitQuoted

@@ -156,6 +156,9 @@ func (in Input) readSource(i int, r io.Reader, t *Table) ([]Record, error) {
 		if err := format.checkValues(append([]Record{names}, records...)); err != nil {
 			return nil, err
 		}
+		if err := checkTotals(records); err != nil {
+			return nil, err
+		}
 	}
 	t.Names = append(t.Names, names...)
 	return records, nil

@@ -10,6 +10,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/meshnode/meshnode/internal/base/stream"
+	"github.com/meshnode/meshnode/internal/core/task/table"
 )
 
 // Lists of arguments often come from Windows, from a spreadsheet or from R. GNU parallel would pass their marks,
@@ -86,6 +87,26 @@ func (f Format) checkValues(records []Record) error {
 		}
 	}
 	return nil
+}
+
+// checkTotals fails if a command would get a row of totals for data.
+func checkTotals(records []Record) error {
+	if len(records) == 0 {
+		return nil
+	}
+	last := records[len(records)-1]
+	label := table.TotalsLabel(last)
+	if label < 0 {
+		return nil
+	}
+	var totals table.Totals
+	for _, record := range records {
+		totals.Add(record)
+	}
+	if totals.Row() == nil {
+		return nil
+	}
+	return fmt.Errorf(`the last row, %q, has the sum of the others; remove it, or take the lines as they are with -d '\n'`, last[label])
 }
 
 func isQuoted(value string) bool { return strings.HasPrefix(strings.TrimLeft(value, " "), `"`) }

@@ -42,6 +42,8 @@ func TestListsOfOtherSystems(t *testing.T) {
 		{table, "s,n\na,1\nn,s\n2,b\n", "line 3: the row [\"n\" \"s\"] looks like a second header"},
 		{table, "s,n\nZ\xfcrich,1\n", `"Z\xfcrich" is not UTF-8`},
 		{table, "", "[] []"},
+		{table, "s,n\na,1\nb,2\nTotal,3\n,\n", `the last row, "Total", has the sum`},
+		{table, "s,n\na,1\nb,2\nTotal,4\n", `["Total" "4"]]`},
 		{continued, "s,n \r\na, \r\nb\r\nc,2 ", `["s" "n "] [["a" " b"] ["c" "2 "]]`},
 		{continued, "s,n\na, \nb\n\n\"c,2\n", "a quoted field is never closed"},
 		{Format{End: '\n', Text: true, Columns: regexp.MustCompile(" +")}, "\"s\" \"n\"\n\"a  b\"  1\n", `["s" "n"] [["a  b" "1"]]`},
@@ -66,6 +68,28 @@ func TestWrongSeparatorIsNamed(t *testing.T) {
 	} {
 		if _, err := numberColumns(c.text, []string{c.header}); !strings.HasSuffix(fmt.Sprint(err), c.want) {
 			t.Errorf("%+v: got %v", c, err)
+		}
+	}
+}
+
+func TestTheTemplateShowsTheSeparator(t *testing.T) {
+	format := Format{End: '\n', Text: true, Columns: regexp.MustCompile("\t"), Template: "echo {city} {1}"}
+	for text, want := range map[string]string{
+		"id,city\n1,\"a, b\"\n":      `[["1" "a, b"]]`,
+		"\"ID\";\"City\"\n1,5; a\n":  `[["1,5" "a"]]`,
+		"sep=;\nid;city\n1;a\n":      `[["1" "a"]]`,
+		"id|city\n1|a\n":             `[["1" "a"]]`,
+		"a,b\tcity\n1,2\t c\n":       `[["1,2" " c"]]`,
+		"city\na, b\n":               `[["a, b"]]`,
+		"id,town\n1,a\n":             `[["1,a"]]`,
+		"city,a;city\nRome,1;Oslo\n": `[["Rome,1;Oslo"]]`, // CheckNames refuses it
+	} {
+		in := Input{Sources: []Source{{File: "t"}}, Format: format, Header: true}
+		table, err := in.Read(func(string) (io.ReadCloser, error) { return io.NopCloser(strings.NewReader(text)), nil })
+		if err != nil {
+			t.Errorf("%q: %v", text, err)
+		} else if got := fmt.Sprintf("%q", table.Records); got != want {
+			t.Errorf("%q: got %s, want %s", text, got, want)
 		}
 	}
 }

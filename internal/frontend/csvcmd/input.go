@@ -38,6 +38,9 @@ func Open(list schema.Lister, inputs []string, comma string) (Table, error) {
 	if err != nil {
 		return t, err
 	}
+	if err := list.CheckTotals(inputs, layout, nil); err != nil {
+		return t, err
+	}
 	t.columns = table.NewSchema(layout.First...)
 	t.comma = layout.Comma
 	args := map[string]any{"header": true, "columns": layout.First, "comma": comma, "complete": true}

@@ -31,6 +31,8 @@ type reader struct {
 	mistakes  []Mistake
 	// csvOutput is the value of output if it asks for CSV.
 	csvOutput *yaml.Node
+	// tested lists the columns of all conditions.
+	tested []string
 
 	mesh       Mesh
 	result     reliance // of the user, on the job's result

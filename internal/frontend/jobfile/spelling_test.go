@@ -120,3 +120,21 @@ func TestTablesAsPeopleSaveThem(t *testing.T) {
 		}
 	}
 }
+
+func TestARowOfTotalsIsNoData(t *testing.T) {
+	for _, pairs := range []int{1, 10_000} { // the end of a large file is searched first
+		text := "id,city,n\n" + strings.Repeat("1,Oslo,1\n2,Rome,2\n", pairs) + fmt.Sprintf("Total,,%d\n", 3*pairs)
+		in := map[string]string{"t.csv": text}
+		job := func(condition string) string {
+			return fmt.Sprintf("[{name: s, in: t.csv, steps: [{where: %q}, {aggregate: {sum: n}}]}]", condition)
+		}
+		if _, err := parseTables(job("n > 0"), in); !strings.Contains(fmt.Sprint(err), `add where: "id != 'Total'"`) {
+			t.Errorf("%d pairs: got %v", pairs, err)
+		}
+		for _, condition := range []string{"id != 'Total'", "city is not null"} {
+			if got, err := runChecked(t, job(condition), 1<<20, in); err != nil || got != fmt.Sprint(3*pairs) {
+				t.Errorf("%d pairs, %s: got %q, %v", pairs, condition, got, err)
+			}
+		}
+	}
+}

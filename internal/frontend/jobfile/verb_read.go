@@ -99,6 +99,9 @@ func (v csvVerb) asTable(c *compiler, p *pipe, direct bool) (*csvVerb, error) {
 		if err != nil {
 			return nil, err
 		}
+		if err := c.r.lister.CheckTotals(p.spec.Inputs, layout, c.r.tested); err != nil {
+			return nil, err
+		}
 		names, v.args.Complete = layout.First, c.after.all
 	}
 	if p.columns = c.after.prune(table.NewSchema(names...)); p.columns.Width() == 0 {

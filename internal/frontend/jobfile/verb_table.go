@@ -130,6 +130,7 @@ func readWhere(r *reader, n *yaml.Node, name string) verb {
 				r.fail(i.node, "where: %v", err)
 			}
 			v.conditions = append(v.conditions, condition)
+			r.tested = append(r.tested, condition.Column)
 		}
 	})
 	r.needs(n, seen, name, "conditions", "where: amount > 100")

@@ -216,6 +216,11 @@ func (p *Plan) readArgs(width int) ([]parallel.Job, error) {
 	if p.Options.noArgs {
 		return []parallel.Job{{Seq: 1}}, nil
 	}
+	o := p.Options
+	templates := strings.Join(slices.Concat(p.Words, o.Returns, o.Trc, o.TransferFiles, []string{o.TagString, o.Results}), " ")
+	if o.Colsep == "" {
+		p.input.Format.Template = templates
+	}
 	table, err := p.input.Read(p.open)
 	if err != nil {
 		return nil, err
@@ -226,12 +231,10 @@ func (p *Plan) readArgs(width int) ([]parallel.Job, error) {
 	if p.input.Format.Text && table.HasCarriageReturn() {
 		p.warn("an argument ends with a carriage return, as lines from Windows do; --trim r removes it")
 	}
-	if o := p.Options; len(table.Records) == 0 && (o.OnAll || len(o.On) > 0) {
+	if len(table.Records) == 0 && (o.OnAll || len(o.On) > 0) {
 		p.warn("there are no arguments, so nothing runs; --nonall runs a command without arguments")
 	}
-	o := p.Options
-	templates := slices.Concat(p.Words, o.Returns, o.Trc, o.TransferFiles, []string{o.TagString, o.Results})
-	unknown, err := table.CheckNames(strings.Join(templates, " "), o.syntax(nil).Whole)
+	unknown, err := table.CheckNames(templates, o.syntax(nil).Whole)
 	if err != nil {
 		return nil, err
 	}

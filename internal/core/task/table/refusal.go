@@ -3,6 +3,7 @@ package table
 import (
 	"fmt"
 	"regexp"
+	"strconv"
 	"strings"
 
 	"github.com/meshnode/meshnode/internal/base/shellword"
@@ -105,9 +106,55 @@ func misread(column, text string) string {
 	case hasComma:
 		return fmt.Sprintf("has a decimal comma or points between thousands: set %s", typeOption(column, `"number 1.234,5"`))
 	case localDate.MatchString(text), isWordyDate([]byte(text)):
-		return fmt.Sprintf("has another format of dates: give that, as in %s", typeOption(column, "date DD/MM/YYYY"))
+		return "has another format of dates: " + dateRemedy(column, text)
+	}
+	if sign := currencySign.FindString(text); sign != "" && strings.ContainsAny(text, "0123456789") {
+		return fmt.Sprintf(`has a currency sign: save the column as plain numbers, or use meshnode sql with replace(%q, '%s', '')`, column, sign)
 	}
 	return "has an unknown form: correct it, or " + nullsRemedy(text)
+}
+
+var (
+	currencySign = regexp.MustCompile(`\p{Sc}`)
+	// datePart matches a number, or the short name of a month.
+	datePart = regexp.MustCompile(`\d+|[A-Za-z]{3}`)
+)
+
+// dateRemedy names the types that read a date such as 02.01.2024.
+func dateRemedy(column, text string) string {
+	var kinds []string
+	for _, order := range []string{"DD MM YYYY", "MM DD YYYY", "YYYY MM DD", "DD MMM YYYY", "MMM DD YYYY"} {
+		kind := dateType(text, order)
+		cast, err := ParseCast(column, kind)
+		if err != nil {
+			continue
+		}
+		if _, err := cast.Convert([]byte(text)); err == nil {
+			kinds = append(kinds, strconv.Quote(kind))
+		}
+	}
+	switch len(kinds) {
+	case 0:
+		return "save them as 2024-12-31, or use meshnode sql with strptime"
+	case 1:
+		return "in a job file, set " + typeOption(column, kinds[0])
+	}
+	return fmt.Sprintf("in a job file, set %s, or %s", typeOption(column, kinds[0]), kinds[1])
+}
+
+// dateType returns the type of a date whose parts have an order such as "DD MM YYYY". A time of day may follow them.
+func dateType(text, order string) string {
+	parts := strings.Fields(order + " hh mm ss")
+	format := datePart.ReplaceAllStringFunc(text, func(value string) string {
+		if len(parts) > 0 {
+			value, parts = parts[0], parts[1:]
+		}
+		return value
+	})
+	if strings.Contains(format, "hh") {
+		return "timestamp " + format
+	}
+	return "date " + format
 }
 
 func nullsRemedy(word string) string {
