@@ -5,11 +5,13 @@ import io
 import json
 import unittest
 from pathlib import Path
+from unittest import mock
 
 import sql_local
 from test_sql_planner import PlannerTest
 
 from meshnode import QueryError
+from meshnode._sql import ambiguity
 
 CLEAN = "city,amount,day\nOslo,9200.5,2024-01-02\nZürich,10000.25,2024-03-14\nOslo,150.75,2024-02-11\n"
 TOTALS = "SELECT city, count(*), max(amount), max(day)::VARCHAR FROM {} GROUP BY city ORDER BY 3 DESC"
@@ -143,6 +145,62 @@ class TestTables(PlannerTest):
                 self.write(start + "1.5,n/a,Oslo\n")
                 self.refused("has 1.5 after rows of short integers", "SELECT sum(n) FROM {}", split=split)
                 self.refused(f"t.csv, line {MANY + 2}: column \"x\" has 'n/a'", "SELECT sum(x) FROM {}", split=split)
+
+    def test_later_spellings(self):
+        start = "city,code,day\n" + "Zürich,007,2 Jan 2024\n" * MANY
+        for row, query, cause in (
+            ("Zürich ,007,", "SELECT DISTINCT city FROM {}", 'has "Zürich ", unlike its first rows: use trim'),
+            ("Zu\u0308rich,007,", "SELECT city, count(*) FROM {} GROUP BY 1", "use nfc_normalize"),
+            ("Rome,1000,", "SELECT max(code) FROM {}", 'has "1000", unlike its first rows'),
+            ("Rome,007,2024-01-02", "SELECT DISTINCT day FROM {}", 'has "2024-01-02", unlike its first rows'),
+        ):
+            for split in (None, 100000):
+                with self.subTest(row=row, split=split):
+                    self.write(f"{start}{row}\n")
+                    self.refused(cause, query, split=split)
+                    self.assertTrue(self.rows(query, "all_varchar = true", split=split))
+                    self.write(f"{start}São Paulo,120,13 May 2024\n")
+                    self.assertTrue(self.rows(query, split=split))
+
+    @mock.patch.object(ambiguity, "MAX_SEARCHED", 0)
+    def test_a_late_fraction_in_large_json(self):
+        start = (json.dumps({"n": 1, "p": {"a": [1]}}) + "\n") * MANY
+        query = "SELECT sum(n), sum(p.a[1]) FROM {}"
+        for split in (None, 100000):
+            for last in ({"n": 1.5}, {"p": {"a": [1.5]}}):
+                with self.subTest(split=split, last=last):
+                    Path("t.json").write_text(start + json.dumps(last))
+                    self.refused("sample_size = -1", query, name="t.json", split=split)
+                    self.assertEqual(self.rows("SELECT n FROM {} LIMIT 1", name="t.json", split=split), [(1,)])
+            Path("t.json").write_text(start + json.dumps({"n": (1 << 62) + 1}))
+            self.assertEqual(self.rows(query, name="t.json", split=split), [(MANY + (1 << 62) + 1, MANY)])
+
+    def test_a_row_of_totals(self):
+        self.write(CLEAN + "Total,19351.5,\n")
+        self.refused("""add WHERE "city" IS DISTINCT FROM 'Total'""", TOTALS)
+        self.refused("has the sum of the others", "SELECT city FROM {} WHERE amount > 0 GROUP BY city")
+        for condition in (""" "city" IS DISTINCT FROM 'Total' """, "day >= '2024-01-01'"):
+            self.assertEqual(self.rows(f"SELECT sum(amount) FROM {{}} WHERE {condition}"), [(19351.5,)])
+        self.write("firm;n\nBP;1,5\nShell;2\nTotal;3,5\n")
+        self.refused("has the sum of the others", "SELECT sum(n) FROM {}", options="decimal_separator = ','")
+        self.write("firm,n\nBP,1\nShell,2\nTotal,4\n")
+        self.assertEqual(self.rows("SELECT sum(n) FROM {}"), [(7,)])
+
+    def test_the_expression_that_a_refusal_names_gives_the_result(self):
+        for values, expression, greatest in (
+            ("$9|$10.5", """replace("v", '$', '')::DOUBLE""", "10.5"),
+            ("$9.5|$1,200.5", """replace(replace("v", '$', ''), ',', '')::DOUBLE""", "1200.5"),
+            ("9,5 €|1.200,5 €", """replace(replace(replace("v", '€', ''), '.', ''), ',', '.')::DOUBLE""", "1200.5"),
+            ("2 Jan 2024|13 Feb 2023", """strptime("v", '%d %b %Y')""", "2024-01-02 00:00:00"),
+            ("13.01.2024|2023-12-31", """strptime("v", ['%d.%m.%Y', '%Y-%m-%d'])""", "2024-01-13 00:00:00"),
+        ):
+            with self.subTest(values):
+                self.write("n;v\n" + "".join(f"1;{value}\n" for value in values.split("|")))
+                self.refused(expression, "SELECT max(v) FROM {}")
+                self.assertEqual(self.rows(f"SELECT max({expression})::VARCHAR FROM {{}}"), [(greatest,)])
+        self.write("n,v\n1,02.01.2024\n")
+        self.refused("dateformat = '%d.%m.%Y' or", "SELECT max(v) FROM {}")
+        self.assertEqual(self.rows("SELECT month(v) FROM {}", "dateformat = '%d.%m.%Y'"), [(1,)])
 
     def test_long_integers_stay_exact(self):
         self.write("id,n\n" + f"{(1 << 62) + 1},1\n" * MANY)

@@ -4,7 +4,7 @@ A query passes through these modules:
 
     references   finds the files that its text names
     tables       lists them, settles their schemas, and divides them into parts; see row_groups and texts
-    ambiguity    refuses it if its result depends on a guess about text; see spreadsheets, layouts and spellings
+    ambiguity    refuses it if its result depends on a guess about text; see spreadsheets, layouts, spellings, totals
     names        makes its names explicit, and has DuckDB confirm that its meaning is the same
     pruning      drops the files and row groups that its filters exclude
     limits       takes the rows for a LIMIT from the start of a table

@@ -7,13 +7,14 @@ aliases and subqueries, and ends at any function that computes another value.
 
 from __future__ import annotations
 
+import functools
 import json
 import re
 from collections.abc import Iterator, Sequence
 from typing import Any, NamedTuple
 
 from ..errors import QueryError
-from . import layouts, references, spellings
+from . import layouts, references, spellings, totals
 from .binder import Binder
 from .exchange import Column, literal, quoted
 from .spreadsheets import MAX_SEARCHED
@@ -41,8 +42,21 @@ class _Text(NamedTuple):
     name: str
 
     def refusal(self, problem: str) -> QueryError:
-        escape = f"if it is text, pass types = {{{literal(self.name)}: 'VARCHAR'}}"
-        return QueryError(f"column {quoted(self.name)} of {self.table.label} {problem}; {escape}")
+        return QueryError(f"{self._subject} {problem}; {self._escape}")
+
+    def refuse_later(self, misfits: dict[str, str]) -> None:
+        """Has tasks refuse the values that meet some conditions, each of which has a remedy."""
+        for condition, remedy in misfits.items():
+            after = f", unlike its first rows: {remedy}; {self._escape}"
+            self.table.refuse_later(self.name, condition, f"{self._subject} has ", after)
+
+    @property
+    def _subject(self) -> str:
+        return f"column {quoted(self.name)} of {self.table.label}"
+
+    @property
+    def _escape(self) -> str:
+        return f"if it is text, pass types = {{{literal(self.name)}: 'VARCHAR'}}"
 
 
 def check(binder: Binder, query: str, uses: Sequence[Use], result: list[Column]) -> None:
@@ -57,6 +71,8 @@ def check(binder: Binder, query: str, uses: Sequence[Use], result: list[Column])
         _check_dates(table, [column.name for column in used if re.match("DATE$|TIMESTAMP", column.type)])
         if table.format == "json":
             _check_late_rows(table, used, result, words)
+        else:
+            _check_totals(table, query)
 
     ordered, keys = _ordered_and_keys(binder, query, uses, words)
     for text in ordered:
@@ -64,12 +80,15 @@ def check(binder: Binder, query: str, uses: Sequence[Use], result: list[Column])
         problem = spellings.order_problem(quoted(text.name), values)
         if problem and not spellings.has_order_of_text(values):
             raise text.refusal(problem)
+        if problem:
+            text.refuse_later(spellings.order_misfits(quoted(text.name), values))
     earlier: list[str] = []  # which may be the other side of a join
     for text in keys:
         values = text.table.texts([text.name])[0]
         earlier += values
         if problem := spellings.key_problem(quoted(text.name), values) or spellings.twins(earlier):
             raise text.refusal(problem)
+        text.refuse_later(spellings.key_misfits(quoted(text.name), values))
 
 
 def explain(error: str, query: str, uses: Sequence[Use]) -> None:
@@ -120,6 +139,20 @@ def _check_dates(table: TextTable, names: list[str]) -> None:
             raise QueryError(f"column {quoted(name)} of {table.label} {problem}")
 
 
+def _check_totals(table: TextTable, query: str) -> None:
+    """Refuses a row of totals, unless the query filters by its label or by a column that it leaves empty."""
+    if not (row := table.totals_row()):
+        return
+    label = totals.label(list(row.values()))
+    deciding = [name for name, value in row.items() if value == label or not value.strip()]
+    if references.filter_words(query).isdisjoint(name.lower() for name in deciding):
+        column = next(name for name in row if row[name] == label)
+        raise QueryError(
+            f"the last row of {table.files[0].name}, {label!r}, has the sum of the others: "
+            f"remove it, or add WHERE {quoted(column)} IS DISTINCT FROM {literal(label)}"
+        )
+
+
 def _check_late_rows(table: TextTable, used: list[Column], result: list[Column], words: set[str]) -> None:
     """Refuses JSON whose later rows have keys that the result would lack, or fractions that it would round."""
     # DuckDB itself refuses an unknown key if a query reads every column of a single file.
@@ -127,10 +160,23 @@ def _check_late_rows(table: TextTable, used: list[Column], result: list[Column],
     shows_objects = all(any("STRUCT" in column.type for column in columns) for columns in (used, result))
     shows_only_start = "limit" in words and _PASSING.isdisjoint(words)
     may_lack_keys = (shows_rows or shows_objects) and not shows_only_start
-    may_round = table.bytes <= MAX_SEARCHED and any("INT" in column.type for column in used)
-    if not (may_lack_keys or may_round) or not (complete := table.columns_of_all_rows()):
-        return
+    may_round = any("INT" in column.type for column in used)
+    compare = functools.partial(_compare_all_rows, table, used, shows_rows, shows_objects)
+    if may_lack_keys or (may_round and table.bytes <= MAX_SEARCHED):
+        compare()
+    elif may_round and not (shows_only_start and _takes_few_rows(words)):
+        table.check_fractions = functools.cache(compare)
 
+
+def _takes_few_rows(words: set[str]) -> bool:
+    """Reports whether a query with LIMIT calls no function, such as sum, and has no large number."""
+    return "(" not in words and all(re.fullmatch(r"\d{1,4}", word) for word in words if word[:1].isdigit())
+
+
+def _compare_all_rows(table: TextTable, used: list[Column], shows_rows: bool, shows_objects: bool) -> None:
+    """Reads all of a JSON table, and refuses it if the used columns then differ from the detected ones."""
+    if not (complete := table.columns_of_all_rows()):
+        return
     types = {column.name: column.type for column in complete}
     for column in used:
         has_fraction = types.get(column.name, "").count("DOUBLE") > column.type.count("DOUBLE")

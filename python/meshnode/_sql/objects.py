@@ -10,6 +10,7 @@ A kind is a DuckDBPyType.
 from __future__ import annotations
 
 import json
+import re
 from collections.abc import Mapping
 from typing import Any
 
@@ -23,6 +24,9 @@ _UNAMBIGUOUS = {
     "timestamp": (_DATE + _TIME, "timestampformat"),
     "timestamp with time zone": (_DATE + _TIME + r"(Z|[+-]\d\d(:?\d\d)?)", "timestampformat"),
 }
+
+# The types to which DuckDB rounds a fraction, and the text that needs no rounding.
+_INTEGERS = dict.fromkeys(("bigint", "ubigint", "hugeint"), r"-?\d+(\.0)?")
 
 EXAMPLE_LINES = 2
 
@@ -45,12 +49,14 @@ _MAP_KEYS = 256
 class Schema:
     """The keys of a table's objects. options are those of its reader."""
 
-    def __init__(self, kinds: Mapping[str, Any], options: Mapping[str, str]) -> None:
+    def __init__(self, kinds: Mapping[str, Any], options: Mapping[str, str], refuses_fractions: bool = False) -> None:
         self._kinds = kinds
         self._patterns = {kind: pattern for kind, (pattern, option) in _UNAMBIGUOUS.items() if option not in options}
+        if refuses_fractions:
+            self._patterns.update(_INTEGERS)
 
     def types(self) -> dict[str, str]:
-        """Returns the type as which each key is read. Dates are text."""
+        """Returns the type as which each key is read. Values that it checks are text."""
         return {name: self._read_as(kind) for name, kind in self._kinds.items()}
 
     def example(self) -> bytes:
@@ -64,7 +70,12 @@ class Schema:
         read = quoted(name)
         if not (ambiguous := self._is_ambiguous(read, kind)):
             return read
-        failure = literal(f"the key {name} has a date or a time that is not in ISO 8601 format")
+        causes = []
+        if re.search("DATE|TIMESTAMP", str(kind)):
+            causes.append("a date or a time that is not in ISO 8601 format")
+        if "INT" in str(kind) and "bigint" in self._patterns:
+            causes.append("another value after rows of integers: use read_json(..., sample_size = -1)")
+        failure = literal(f"the key {name} has {', or '.join(causes)}")
         return f"CASE WHEN {ambiguous} THEN error({failure}) ELSE CAST({read} AS {kind}) END"
 
     def _read_as(self, kind: Any) -> str:
@@ -87,7 +98,7 @@ class Schema:
         return _EXAMPLES.get(self._read_as(kind), (None, None))[line]
 
     def _is_ambiguous(self, value: str, kind: Any) -> str:
-        """Returns a condition for a value that has a date in another format, or "" if its type has no dates."""
+        """Returns a condition for a value that does not match its type's pattern, or "" if there is no pattern."""
         if kind.id == "struct":
             fields = (self._is_ambiguous(f"({value})[{literal(name)}]", child) for name, child in kind.children)
             return " OR ".join(filter(None, fields))

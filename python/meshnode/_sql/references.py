@@ -92,6 +92,18 @@ def words(query: str) -> set[str]:
     return {_unquoted(token.word) for token in _tokens(query.encode())}
 
 
+def filter_words(query: str) -> set[str]:
+    """Is like words, for the tokens that follow WHERE, up to the next clause."""
+    found = set()
+    is_filter = False
+    for token in _tokens(query.encode()):
+        if token.word in ("where", "select", "group", "having", "qualify", "order", "limit"):
+            is_filter = token.word == "where"
+        elif is_filter:
+            found.add(_unquoted(token.word))
+    return found
+
+
 def around_pivots(query: str) -> Iterator[str]:
     """Yields a valid query and each of its subqueries, with (SELECT 1) in place of their subqueries that pivot."""
     groups: list[list[str]] = [[]]  # the text so far within each open parenthesis

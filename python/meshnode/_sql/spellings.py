@@ -7,6 +7,7 @@ problem with its remedy, or "".
 from __future__ import annotations
 
 import re
+import time
 import unicodedata
 from collections.abc import Iterable, Sequence
 
@@ -39,7 +40,7 @@ def order_problem(name: str, values: Sequence[str]) -> str:
             continue
         if others:
             return f"has {others[0]!r:.40} among {kind}: {null_remedy(others[0])}"
-        return _number_problem(values) if kind == "numbers" else _date_problem(name, values)
+        return _number_problem(name, values) if kind == "numbers" else _date_problem(name, values)
     return ""
 
 
@@ -54,6 +55,31 @@ def key_problem(name: str, values: Sequence[str]) -> str:
     """Is for a column of text by which a query groups or joins."""
     are_dates = bool(values) and all(map(_DATE.match, values))
     return _date_problem(name, values) if are_dates and len(_date_styles(values)) > 1 else ""
+
+
+def order_misfits(name: str, values: Sequence[str]) -> dict[str, str]:
+    """Is for values that have the order of text. It maps the condition for a later one that may not to its remedy."""
+    shape = re.sub(r"\d", r"\\pN", _escaped(values[0]))
+    return {f"NOT regexp_full_match({name}, {literal(shape)})": "convert it with a cast or strptime"}
+
+
+def key_misfits(name: str, values: Sequence[str]) -> dict[str, str]:
+    """Maps each condition for a later key that is spelled otherwise than some values to its remedy."""
+    misfits = {}
+    if all(value == value.strip(" ") for value in values):
+        misfits[f"prefix({name}, ' ') OR suffix({name}, ' ')"] = "use trim(...)"
+    if all(unicodedata.is_normalized("NFC", value) for value in values):
+        misfits[f"{name} <> nfc_normalize({name})"] = "its accents are separate characters, so use nfc_normalize(...)"
+    if values and all(map(_DATE.match, values)):
+        parts = {"Y": r"\d{4}", "0": r"\d\d?", "M": r"\pL+\.?"}
+        style = re.sub("[Y0M]", lambda part: parts[part[0]], _escaped(next(iter(_date_styles(values)))))
+        misfits[f"NOT regexp_matches({name}, {literal(f'^{style}($|[ T])')})"] = "convert it with strptime"
+    return misfits
+
+
+def _escaped(text: str) -> str:
+    """Is like re.escape, for DuckDB's regular expressions."""
+    return re.sub(r"[][\\.^$*+?(){}|]", r"\\\g<0>", text)
 
 
 def twins(values: Iterable[str]) -> str:
@@ -91,7 +117,7 @@ def null_remedy(word: str) -> str:
     return f"correct it, or if it means null, use read_csv(..., nullstr = ['', {literal(word[:40])}])"
 
 
-def _number_problem(values: Sequence[str]) -> str:
+def _number_problem(name: str, values: Sequence[str]) -> str:
     odd = [value for value in values if not _PLAIN_NUMBER.fullmatch(value)]
     if not odd:
         return f"has numbers that are read as text, such as {max(values, key=len)!r}: cast it to DOUBLE"
@@ -103,22 +129,67 @@ def _number_problem(values: Sequence[str]) -> str:
         return f"has a thousands separator in {odd[0]!r}: {grouped}"
     if all(map(_DECIMAL_COMMA.fullmatch, odd)):
         return f"has a decimal comma in {odd[0]!r}: use read_csv(..., {comma})"
-    return f"has numbers such as {odd[0]!r}, which is not written like -1234.5: convert it with replace and a cast"
+    return f"has numbers such as {odd[0]!r}, which is not written like -1234.5: {_conversion(name, values)}"
 
 
-def _date_styles(values: Sequence[str]) -> dict[str, str]:
-    """Returns an example of each way in which some dates are written."""
-    styles: dict[str, str] = {}
+def _conversion(name: str, values: Sequence[str]) -> str:
+    """Says how to convert numbers with one currency sign, such as $9,200.50, or else other numbers."""
+    signs = set(re.findall("[$€£¥]", "".join(values)))
+    if len(signs) == 1:
+        sign = signs.pop()
+        bare = f"replace({name}, '{sign}', '')"
+        numbers = [value.replace(sign, "") for value in values]
+        if all(map(_PLAIN_NUMBER.fullmatch, numbers)):
+            return f"use {bare}::DOUBLE"
+        casts = []
+        if all(_PLAIN_NUMBER.fullmatch(number) or _GROUPED.fullmatch(number) for number in numbers):
+            casts.append(f"replace({bare}, ',', '')::DOUBLE")
+        if all(map(_DECIMAL_COMMA.fullmatch, numbers)):
+            casts.append(f"replace(replace({bare}, '.', ''), ',', '.')::DOUBLE")
+        if casts:
+            return f"use {' or '.join(casts)}"
+    return "convert it with replace and a cast"
+
+
+def _date_styles(values: Sequence[str]) -> dict[str, list[str]]:
+    """Groups some dates by the way in which they are written."""
+    styles: dict[str, list[str]] = {}
     for value in values:
         date = _DATE.match(value)
         assert date is not None
         style = re.sub(r"\d+", lambda digits: "Y" if len(digits[0]) == 4 else "0", date[0])
-        styles.setdefault(re.sub(_MONTH, "M", style, flags=re.IGNORECASE), value)
+        styles.setdefault(re.sub(_MONTH, "M", style, flags=re.IGNORECASE), []).append(value)
     return styles
 
 
 def _date_problem(name: str, values: Sequence[str]) -> str:
-    first, *others = _date_styles(values).values()
-    if others:
-        return f"has two spellings of dates, {first!r} and {others[0]!r}: use strptime({name}, [FORMAT, FORMAT])"
-    return f"has dates that are read as text, such as {first!r}: use strptime({name}, FORMAT)"
+    styles = list(_date_styles(values).values())
+    first = styles[0][0]
+    if len(styles) > 1:
+        formats = ", ".join(map(_format_of, styles))
+        return f"has two spellings of dates, {first!r} and {styles[1][0]!r}: use strptime({name}, [{formats}])"
+    return f"has dates that are read as text, such as {first!r}: use strptime({name}, {_format_of(values)})"
+
+
+def _format_of(values: Sequence[str]) -> str:
+    """Returns the formats that fit some dates, joined by "or", or the word FORMAT."""
+    formats = []
+    for order in ("dmY", "mdY", "Ymd", "dbY", "bdY", "dBY", "BdY"):
+        text = _format_in_order(values[0], order)
+        if all(_has_format(value, text) for value in values):
+            formats.append(literal(text))
+    return " or ".join(formats) or "FORMAT"
+
+
+def _format_in_order(date: str, order: str) -> str:
+    """Returns the format of a date whose parts have an order such as dmY. A time of day may follow them."""
+    text, *following = re.split(r"\d+|[A-Za-z]{3,}", date)
+    return text + "".join(f"%{code}{rest}" for code, rest in zip(order + "HMS", following))
+
+
+def _has_format(date: str, text: str) -> bool:
+    try:
+        time.strptime(date, text)
+    except ValueError:
+        return False
+    return True

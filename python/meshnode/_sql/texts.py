@@ -10,13 +10,13 @@ import functools
 import itertools
 import json
 import re
-from collections.abc import Container, Iterator, Mapping
+from collections.abc import Callable, Container, Iterator, Mapping
 from typing import Any, NamedTuple
 
 import duckdb
 
 from ..errors import QueryError
-from . import exchange, layouts, objects, places, references, scans, spreadsheets
+from . import exchange, layouts, objects, places, references, scans, spreadsheets, totals
 from .content import PART
 from .exchange import Column, literal, literals, quoted
 from .files import File
@@ -85,6 +85,10 @@ class TextTable(Table):
         self._sampled: dict[File, str] = {}  # the URLs of the starts that stand for files in the driver
         self._buffer: dict[str, str] = {}  # the driver's further options
         self._texts: dict[str, list[str]] = {}  # see texts
+        self._refused: dict[str, dict[str, str]] = {}  # see refuse_later
+        self._separator = ""  # of the first file, if it is detected
+        # It runs before JSON is read whole, which would round a late fraction. If it is set, parts refuse one.
+        self.check_fractions: Callable[[], None] | None = None
         self.may_lack_header = False  # see layouts
         self.doubt = ""  # why it may lack a column that the user means
         if self.format == "csv" and _BUFFER_OPTIONS.isdisjoint(self.options):
@@ -116,6 +120,7 @@ class TextTable(Table):
             return
         if flaw := layouts.flaw(head, sniffed, self.options):
             raise QueryError(f"{file.name}: {flaw}")
+        self._separator = sniffed["delimiter"]
         self.may_lack_header = layouts.may_lack_header(sniffed, self.options)
         if len(sniffed["columns"]) == 1 and (title := layouts.title_of_list(head)):
             self.doubt = f"{file.name}: {title}"
@@ -164,6 +169,27 @@ class TextTable(Table):
         values = f"SELECT {quoted(name)} FROM {self._as_text([name])} WHERE {quoted(name)} IS NOT NULL"
         return [value for (value,) in self._binder.rows(f"SELECT DISTINCT * FROM ({values} LIMIT {_DETECTED_ROWS})")]
 
+    def refuse_later(self, name: str, condition: str, before: str, after: str) -> None:
+        """Makes a task fail on a value of a column that meets a condition. Its message is around the value."""
+        if self._has_later_rows:
+            failure = f"error({literal(before)} || to_json(left({quoted(name)}, 40)) || {literal(after)})"
+            self._refused.setdefault(name, {})[condition] = failure
+
+    def _checked(self, name: str) -> str:
+        """Returns the expression for a column that has been passed to refuse_later."""
+        cases = " ".join(f"WHEN {condition} THEN {failure}" for condition, failure in self._refused[name].items())
+        return f"CASE {cases} ELSE {quoted(name)} END"
+
+    def totals_row(self) -> dict[str, str]:
+        """Returns the last row of the first file by column, if it is one of totals."""
+        first = self.files[:1]
+        row = dict(zip(self._typed()[0], totals.labeled_row(first[0], self._separator)))
+        if not row:
+            return {}
+        options = {name: value for name, value in self.options.items() if name not in _TYPING}
+        source = self.here(first, options={**options, "all_varchar": "true"})
+        return row if self._binder.value(f"{totals.has_sum(row)} FROM {source}") else {}
+
     def _as_text(self, names: list[str]) -> str:
         if self.format == "json":
             as_text = {"columns": exchange.struct(dict.fromkeys(names, "VARCHAR"))}
@@ -193,6 +219,8 @@ class TextTable(Table):
         return list(itertools.compress(names, row))
 
     def _value(self, column: Column) -> str:
+        if column.name in self._refused:
+            return self._checked(column.name)
         return _integer(column.name, self.label) if column.name in self._integers else super()._value(column)
 
     def _query(self, urls: list[str], options: dict[str, str]) -> str:
@@ -237,6 +265,8 @@ class TextTable(Table):
 
     def whole(self) -> Part:
         if not self.is_narrowed or len(self.kept) > _MAX_FILES:
+            if self.check_fractions:
+                self.check_fractions()
             return super().whole()
         return _part(list(self._pieces(None)))
 
@@ -276,6 +306,7 @@ class TextTable(Table):
             values.update({name: self._objects.value(name) for name in self._objects.types()})
         if not detected:
             values.update({name: _integer(name, self.label) for name in self._integers})
+            values.update({name: self._checked(name) for name in self._refused})
         values.update({column.name: literal(self.files[index].name) for column in self.columns if self.is_name(column)})
         if "file_index" in self._virtual:
             values["file_index"] = f"{index}::UBIGINT"
@@ -287,7 +318,7 @@ class TextTable(Table):
         if self.format != "json" or "columns" in self.options:
             return None
         kinds = {name: self._binder.connection.sqltype(kind) for name, kind in self._typed()[0].items()}
-        return objects.Schema(kinds, self.options)
+        return objects.Schema(kinds, self.options, refuses_fractions=self.check_fractions is not None)
 
     def _typed(self) -> tuple[dict[str, str], dict[str, str]]:
         """Returns the types of the columns in the files, and the options for the other columns."""
