@@ -19,6 +19,8 @@ var (
 	plainName = regexp.MustCompile(`^\pL[\pL\pN_-]*$`)
 	// numberedColumn matches the replacement string of a column.
 	numberedColumn = regexp.MustCompile(`\{-?\d+[./]*\}`)
+	// cellBorder matches what may lie between two names of a header.
+	cellBorder = regexp.MustCompile(`[,;|\t"]`)
 	// awkActions are the words that mean something else in braces.
 	awkActions = []string{"print", "next", "exit", "getline", "nextfile", "break", "continue"}
 )
@@ -83,7 +85,10 @@ func (t *Table) checkName(name, template string, usesColumns bool) error {
 		return fmt.Errorf("{%s} is not a column, because the header spells it %q", name, t.Names[at])
 	}
 	first := t.Records[:min(len(t.Records), maxTitleRows)]
-	if !usesColumns && slices.ContainsFunc(first, func(r Record) bool { return slices.ContainsFunc(r, resembles) }) {
+	hasName := func(r Record) bool { // a title also hides the separator, so a value may be a whole line
+		return slices.ContainsFunc(r, resembles) || slices.ContainsFunc(cellBorder.Split(strings.Join(r, ","), -1), resembles)
+	}
+	if !usesColumns && slices.ContainsFunc(first, hasName) {
 		return fmt.Errorf("{%s} is not a column, because the first line is not the header; remove the lines above that", name)
 	}
 	return nil

@@ -95,8 +95,9 @@ func TestTheTemplateShowsTheSeparator(t *testing.T) {
 }
 
 func TestNamesThatAreNoColumns(t *testing.T) {
-	table := &Table{Names: []string{"Shop Name", "n"}, Records: []Record{{"city", "1"}}}
+	table := &Table{Names: []string{"Shop Name", "n"}, Records: []Record{{"city", "1"}, {`id;"day"`}}}
 	for template, want := range map[string]string{
+		"echo {day}":                          "the first line is not the header",
 		"echo {shop_name/}":                   `spells it "Shop Name"`,
 		"echo {shop name}":                    "[] <nil>",
 		"echo {N} {n}":                        "{N} is not a column, and stays",

@@ -45,7 +45,7 @@ class _Text(NamedTuple):
         return QueryError(f"{self._subject} {problem}; {self._escape}")
 
     def refuse_later(self, misfits: dict[str, str]) -> None:
-        """Has tasks refuse the values that meet some conditions, each of which has a remedy."""
+        """Makes tasks refuse some values. misfits maps the conditions for them to remedies."""
         for condition, remedy in misfits.items():
             after = f", unlike its first rows: {remedy}; {self._escape}"
             self.table.refuse_later(self.name, condition, f"{self._subject} has ", after)
