@@ -69,7 +69,9 @@ def key_misfits(name: str, values: Sequence[str]) -> dict[str, str]:
     if all(value == value.strip(" ") for value in values):
         misfits[f"prefix({name}, ' ') OR suffix({name}, ' ')"] = "use trim(...)"
     if all(unicodedata.is_normalized("NFC", value) for value in values):
-        misfits[f"{name} <> nfc_normalize({name})"] = "its accents are separate characters, so use nfc_normalize(...)"
+        # Normalizing is slow, and never changes text of only the first 768 characters.
+        may_change = rf"regexp_matches({name}, '[^\x00-\x{{2FF}}]')"
+        misfits[f"{may_change} AND {name} <> nfc_normalize({name})"] = "use nfc_normalize(...) for its accents"
     if values and all(map(_DATE.match, values)):
         parts = {"Y": r"\d{4}", "0": r"\d\d?", "M": r"\pL+\.?"}
         style = re.sub("[Y0M]", lambda part: parts[part[0]], _escaped(next(iter(_date_styles(values)))))
