@@ -109,7 +109,7 @@ func misread(column, text string) string {
 		return "has another format of dates: " + dateRemedy(column, text)
 	}
 	if sign := currencySign.FindString(text); sign != "" && strings.ContainsAny(text, "0123456789") {
-		return fmt.Sprintf(`has a currency sign: save the column as plain numbers, or use meshnode sql with replace(%q, '%s', '')`, column, sign)
+		return "has a currency sign: save the column as plain numbers, or use meshnode sql" + signRemedy(column, text, sign)
 	}
 	return "has an unknown form: correct it, or " + nullsRemedy(text)
 }
@@ -119,6 +119,15 @@ var (
 	// datePart matches a number, or the short name of a month.
 	datePart = regexp.MustCompile(`\d+|[A-Za-z]{3}`)
 )
+
+// signRemedy returns the end of a sentence that recommends SQL for a number with a currency sign.
+func signRemedy(column, text, sign string) string {
+	number := strings.TrimSpace(strings.Replace(text, sign, "", 1))
+	if !decimal.Valid([]byte(number)) { // only the whole column shows what its commas mean
+		return ", which names the conversion"
+	}
+	return fmt.Sprintf(" with replace(%q, '%s', '')::DOUBLE", column, sign)
+}
 
 // dateRemedy names the types that read a date such as 02.01.2024.
 func dateRemedy(column, text string) string {
