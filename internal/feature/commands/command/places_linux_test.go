@@ -175,9 +175,18 @@ func TestSandboxPlacesReportWhatIsLostBesideThem(t *testing.T) {
 	withPlaces(t, func(t *testing.T, c *confinedPool) {
 		const top = "/var/meshnode-test" // a temporary directory would have only scratch files
 		_, end := c.inWholeProject(t, "mkdir ../results", shellcmd.Place{Name: "proj", Path: top + "/proj"})
-		isConfined := c.policy != nil || os.Getuid() != 0
-		isDenied := isConfined && end.Exit == 1
-		if !isDenied && !strings.Contains(end.Reason, "it wrote "+top+"/results, ") {
+		if _, err := os.Lstat(top); err == nil {
+			t.Errorf("the command has created %s on the node", top)
+		}
+
+		// A place gives no rights beside it, and only root outside a sandbox may write to /var.
+		if mayWrite := c.policy == nil && os.Getuid() == 0; !mayWrite {
+			if end.Exit != 1 || end.Reason != "" {
+				t.Errorf("mkdir was not denied: the status is %d, and the reason %q", end.Exit, end.Reason)
+			}
+			return
+		}
+		if end.Exit != 0 || !strings.HasPrefix(end.Reason, "it wrote "+top+"/results, which cannot come back") {
 			t.Errorf("the status is %d, and the reason %q", end.Exit, end.Reason)
 		}
 	})
@@ -231,7 +240,13 @@ func TestSandboxlessScriptWritesBesideItsPlace(t *testing.T) {
 	if got, err := os.ReadFile(parent + "/u/dir/link"); string(got) != "i\n" {
 		t.Errorf("the node has %q, %v", got, err)
 	}
-	if end.Failed() || len(end.Warnings) > 0 { // the directory is a temporary one
+	if target, err := os.Readlink(parent + "/u/dir/link"); target != "../../file" {
+		t.Errorf("the node's link leads to %q, %v", target, err)
+	}
+	if _, err := os.Lstat(parent + "/u/proj/in"); err == nil {
+		t.Error("the node has kept a file of the place itself")
+	}
+	if end.Failed() || len(end.Warnings) > 0 { // what is in a temporary directory is scratch
 		t.Errorf("it has ended with %q and the warnings %q", end.Reason, end.Warnings)
 	}
 }
