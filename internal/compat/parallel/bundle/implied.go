@@ -56,14 +56,23 @@ func rulesFor(local string, isDir bool) (*gitignore.Rules, error) {
 
 // addChild is like addTree for an entry of a directory. Rules are that directory's entry.implied.
 func (l *listing) addChild(name string, e entry, below string, rules *gitignore.Rules) (err error) {
-	switch base := path.Base(name); {
-	case rules == nil:
-	case l.allowance != nil && (rules.Ignores(base, e.info.IsDir()) || base == project.GitDir || project.IsEnvironment(e.local)):
-		return nil // the command has only named their directory
-	case rules.Ignores(base, e.info.IsDir()):
+	if rules == nil {
+		return l.addTree(name, e, below)
+	}
+
+	base := path.Base(name)
+	isIgnored := rules.Ignores(base, e.info.IsDir())
+	isHistory := base == project.GitDir
+	isInNamedDir := l.allowance != nil // the command has only named the directory above
+	switch {
+	case isInNamedDir && (isIgnored || isHistory):
+		return nil
+	case isInNamedDir && project.IsEnvironment(e.local):
+		return nil
+	case isIgnored:
 		l.leaveOut(name, e.local, protocol.OmitExcluded, whyExcluded)
 		return nil
-	case base == project.GitDir:
+	case isHistory:
 		l.leaveOut(name, e.local, protocol.OmitHistory, "it is the history of a repository")
 		return nil
 	case e.info.IsDir():
