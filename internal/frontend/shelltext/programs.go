@@ -24,7 +24,8 @@ var (
 		"cut": {"-d", "-f", "-c"}, "paste": {"-d"}, "sort": {"-t", "-k"}, "join": {"-t", "-o"}, "head": {"-n", "-c"}, "tail": {"-n", "-c"},
 		"awk": {"-F", "-v"}, "gawk": {"-F", "-v"}, "mawk": {"-F", "-v"}, "find": {"-name", "-iname", "-path", "-type"},
 		"grep": {"-e", "-m", "-A", "-B", "-C", "--exclude", "--exclude-dir", "--include"}, "sed": {"-e"},
-		"rsync": {"--exclude"}, "tar": {"--exclude"}, "du": {"--exclude"},
+		"rsync": {"--exclude"}, "tar": {"--exclude"}, "du": {"--exclude", "-d", "--max-depth"},
+		"ls": {"-I", "-w", "--ignore"}, "tree": {"-L", "-I", "-P"},
 	}
 	// historyCommands of git read the repository of the working directory.
 	historyCommands = strings.Fields("add blame branch checkout commit describe diff grep log ls-files rev-list rev-parse show status tag")
@@ -33,6 +34,8 @@ var (
 	codeOption   = regexp.MustCompile(`^-\w*c$`)
 	// findExpression matches the start of an expression of find, which follows its paths.
 	findExpression = regexp.MustCompile(`^(-[a-z]|[!(]$)`)
+	// findLinkOption matches the options that precede the paths of find.
+	findLinkOption = regexp.MustCompile(`^-[HLP]$`)
 	// carefulOption matches the options with which cp, mv and ln look at what they would replace.
 	carefulOption = regexp.MustCompile(`^-[a-zA-Z]*[nuib]|^--(no-clobber|update|interactive|backup)`)
 )
@@ -202,14 +205,19 @@ func (f *pathFinder) markUnlinked(from int) {
 
 // listsWorkDir reports whether a command reads the working directory without naming it.
 func listsWorkDir(name string, args []string) bool {
-	operands := slices.DeleteFunc(slices.Clone(args), isOption)
+	operands := slices.DeleteFunc(withoutValues(args, textOptions[name]), isOption)
 	switch name {
 	case "ls", "du", "tree":
 		return len(operands) == 0
 	case "find":
+		args = slices.DeleteFunc(slices.Clone(args), findLinkOption.MatchString)
 		return len(args) == 0 || findExpression.MatchString(args[0])
 	case "grep":
-		return hasOption(args, "rR", "--recursive") && len(operands) == 1
+		patterns := 1
+		if hasOption(args, "e", "--regexp") {
+			patterns = 0
+		}
+		return hasOption(args, "rR", "--recursive") && len(operands) <= patterns
 	}
 	return false
 }
