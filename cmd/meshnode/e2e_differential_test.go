@@ -52,13 +52,15 @@ var habits = []habit{
 	{code: `find ref -type f | sort`},
 	{code: `(cd ref && ls) | wc -l`},
 	{code: `find -name '*.tsv' | sort`},
+	{code: `find -L -name '*.tsv' | sort`},
+	{code: `grep -rl --include '*.txt' sloe | sort`},
 	{code: `(cd ref && cat words.txt) | wc -l`},
 	{code: `. ./.conf; echo "$RATE"`},
 	{code: `./bin/count.sh ID`},
 	{code: `[ -f absent.txt ] || echo none`},
 	{code: `diff <(sort IN) IN | wc -l`},
 	{code: `echo ID{1..3}`},
-	{code: `xargs cat < list.txt | wc -l`, cause: "ref/words.txt", needsWaiter: true},
+	{code: `xargs cat < list.txt | wc -l`, cause: "ref/words.txt"},
 	{code: `cat ../beside.txt | wc -l`, cause: "../beside.txt"},
 
 	// Writing.

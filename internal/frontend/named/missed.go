@@ -29,9 +29,6 @@ var (
 	taskHome = regexp.MustCompile(`^/.*/tasks/\d+/\d+/home/`)
 )
 
-// ReportsMissing reports whether a line of standard error may matter to Missed.
-func ReportsMissing(line []byte) bool { return missingText.Match(line) }
-
 // Missed holds the local paths that a task has reported as missing.
 type Missed struct {
 	// Inputs exist here. So do Dirs, in which the task has missed something that may be an output.

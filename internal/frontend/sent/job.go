@@ -69,6 +69,11 @@ func (j *Job) Command(ctx context.Context, index int) *Task {
 	return &Task{locate: func() (source, error) { return j.locate(ctx, index) }}
 }
 
+// Commands returns the states of the commands of the job's complete result.
+func (j *Job) Commands(ctx context.Context) ([]api.CommandStatus, error) {
+	return j.node.Commands(ctx, j.id)
+}
+
 func (j *Job) locate(ctx context.Context, index int) (source, error) {
 	switch err := j.open(ctx); {
 	case err != nil:

@@ -5,6 +5,7 @@ import (
 	"context"
 	"io"
 	"os"
+	"path"
 	"slices"
 	"strings"
 
@@ -45,6 +46,52 @@ func NewTask(input func(io.Writer) error) *Task {
 		failed: func(error) {},
 	}
 	return &Task{locate: func() (source, error) { return from, nil }}
+}
+
+// Command returns the task's command.
+func (t *Task) Command() (*shellcmd.Command, error) {
+	_, err := t.open()
+	return t.command, err
+}
+
+// Had reports whether the task has found something under a path, which is given as its command would name it.
+func (t *Task) Had(name string) (bool, error) {
+	from, err := t.open()
+	if err != nil {
+		return false, err
+	}
+	e := t.command
+	if !path.IsAbs(name) && !strings.HasPrefix(name, shellcmd.HomePrefix) {
+		return t.has(from, path.Join(e.WorkDir(), name))
+	}
+
+	for _, place := range e.Places {
+		rest, isInside := shellcmd.Below(name, place.Path)
+		if shellcmd.IsWithin(place.Path, name) || isInside && place.Name == "" {
+			return true, nil
+		}
+		if !isInside {
+			continue
+		}
+		if has, err := t.has(from, path.Join(place.Name, rest)); has || err != nil {
+			return has, err
+		}
+	}
+	return false, nil
+}
+
+// has reports whether the task's directory started with an entry.
+func (t *Task) has(from source, name string) (bool, error) {
+	holds := func(f shellcmd.File) bool { return shellcmd.IsWithin(f.Name, name) }
+	if shellcmd.IsWithin(t.command.WorkDir(), name) || slices.ContainsFunc(t.command.Files, holds) {
+		return true, nil
+	}
+	inSet, ok := t.command.NameInSet(name)
+	if !ok || !shellcmd.Inside(inSet) {
+		return false, nil
+	}
+	entry, err := from.shared(inSet)
+	return entry != nil, err
 }
 
 // IsProject implements receive.Inputs.

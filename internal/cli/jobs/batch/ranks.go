@@ -8,7 +8,6 @@ import (
 
 	"github.com/meshnode/meshnode/internal/base/lifetime"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
-	"github.com/meshnode/meshnode/internal/frontend/script"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -41,8 +40,8 @@ func (w *waiter) noteRanks(ctx context.Context, job protocol.CID) {
 }
 
 // rankHint returns a hint if a failed rank may have missed what another rank has created, and otherwise "".
-func (m *missedLines) rankHint(job *script.Job, returned map[string]bool) string {
-	if job.Spec.Ranks.Nodes < 2 || !job.MissedOwn(m.text(), returned) {
+func (w *waiter) rankHint() string {
+	if w.job.Spec.Ranks.Nodes < 2 || !w.job.MissedOwn(w.stderr.missed.String(), w.returned) {
 		return ""
 	}
 	return "each rank has its own copy of the files, and does not see what the others create: " +

@@ -24,6 +24,7 @@ import (
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/internal/core/task/shellcmd"
 	"github.com/meshnode/meshnode/internal/frontend/effects"
+	"github.com/meshnode/meshnode/internal/frontend/named"
 	"github.com/meshnode/meshnode/internal/frontend/receive"
 	"github.com/meshnode/meshnode/internal/frontend/script"
 	"github.com/meshnode/meshnode/internal/frontend/sent"
@@ -264,7 +265,7 @@ func (w *waiter) summarize(st api.JobStatus) error {
 		return cause.WithHint(fmt.Errorf("the results of %s are out of reach", quantity.Count(missing, "task")),
 			"try again with: meshnode job result "+st.Job.String())
 	}
-	missed := w.job.Missed(w.stderr.missed.text(), w.returned)
+	missed := w.job.Missed(w.stderr.missed.String(), w.returned)
 	if w.first == nil && missed.Problem() != "" && !w.job.Spec.Access.Shell {
 		return cause.WithHint(errors.New("the script exited with status 0, but "+missed.Problem()), missed.Hint())
 	}
@@ -280,7 +281,7 @@ func (w *waiter) summarize(st api.JobStatus) error {
 			w.failed, quantity.Count(len(w.indexes), "task"), w.first.Seq, termtext.Printable(w.first.Text()))
 	}
 	hint := failureHint(st.Job.String(), w.first, w.stderr.failed && !w.hasEnv)
-	hint = cmp.Or(w.stderr.missed.rankHint(w.job, w.returned), missed.Hint(), w.missingProgramHint(), hint)
+	hint = cmp.Or(w.rankHint(), missed.Hint(), w.missingProgramHint(), hint)
 	return clierr.WithStatus(cause.WithHint(err, hint), w.first.Status())
 }
 
@@ -304,14 +305,14 @@ type importWatcher struct {
 	failed  bool
 	absent  string // the last program that a shell has not found
 	library string // the last shared library that a loader has not found
-	missed  missedLines
+	missed  named.Complaints
 }
 
 func (w *importWatcher) Write(p []byte) (int, error) {
 	w.failed = w.failed || bytes.Contains(p, []byte("ModuleNotFoundError"))
 	w.absent = cmp.Or(absentProgram(p), w.absent)
 	w.library = cmp.Or(absentLibrary(p), w.library)
-	w.missed.add(p)
+	_, _ = w.missed.Write(p) // never fails
 	return w.Writer.Write(p)
 }
 

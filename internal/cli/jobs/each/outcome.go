@@ -121,11 +121,12 @@ func (r *runner) finishHeld(ctx context.Context) error {
 // ended handles the result of a command, which got the given inputs.
 func (r *runner) ended(ctx context.Context, job protocol.CID, j *plan.Job, d api.TaskDone, inputs receive.Inputs) error {
 	x := &outcome{job: j, done: d, inputs: inputs, ranIn: job}
-	var complaint tail
+	var last tail
+	var complaints named.Complaints
 	var err error
 	if x.unknown() {
 		x.end = &shellcmd.Outcome{Exit: unknownStatus, Reason: r.names.Replace(d.Failed), Started: time.Now()}
-	} else if x.end, err = r.report(ctx, d, shellcmd.Sink{Stderr: &complaint}); err != nil {
+	} else if x.end, err = r.report(ctx, d, shellcmd.Sink{Stderr: io.MultiWriter(&last, &complaints)}); err != nil {
 		return fmt.Errorf("reading the result of command %d: %w", j.Seq, err)
 	}
 	if x.end.Started.IsZero() { // a verified report has no timings
@@ -133,12 +134,12 @@ func (r *runner) ended(ctx context.Context, job protocol.CID, j *plan.Job, d api
 	}
 	j.Tries++
 	x.hasRemedy = x.end.Exit == 0 && x.end.Reason != ""
-	if !x.end.Failed() && named.ReportsMissing(complaint.text) { // a pipeline hides such a failure
-		x.end.Reason = hiddenFailure(r.plan, j, string(complaint.text))
+	if !x.end.Failed() && complaints.String() != "" { // a pipeline hides such a failure
+		x.end.Reason = hiddenFailure(r.plan, j, complaints.String())
 	}
 	status, failed := x.failed()
 	if failed {
-		x.stderr = string(complaint.text)
+		x.stderr = complaints.String() + "\n" + string(last.text)
 	}
 	isDirect := job == "" // in a job, the mesh has made all attempts
 	if failed && isDirect && j.Tries < r.plan.Options.Retries {

@@ -2,6 +2,7 @@ package result
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -28,6 +29,7 @@ type reportReader struct {
 	sentTo  func(index int) receive.Sent
 	sent    receive.Sent
 	isRetry bool
+	misses  *missCheck // may be nil
 
 	remarks                  effects.Remarks
 	outside                  outsideFiles
@@ -36,12 +38,14 @@ type reportReader struct {
 	removals                 int // discarded like those files
 	stopped                  int // unfinished scripts whose files were written
 	first                    *shellcmd.Outcome
+	remedy                   string // for first, if a retry would not help
 }
 
 // collectCommands writes the output of a job of each. It returns an error if any command failed.
 func (o Output) collectCommands(ctx context.Context, c *localapi.Client, st api.JobStatus, stdout, stderr io.Writer) error {
 	r := &reportReader{commands: st.Parts, isRetry: st.RetryOf.Defined()}
 	job := Inputs(c, st.Job)
+	r.misses = newMissCheck(ctx, job, st)
 	r.sentTo = func(index int) receive.Sent {
 		return receive.Sent{Job: st.Job, Task: index, Inputs: job.Command(ctx, index)}
 	}
@@ -106,7 +110,7 @@ func (r *reportReader) readStopped(ctx context.Context, c *localapi.Client, job 
 	for _, command := range stopped {
 		report, stop := Pipe(func(w io.Writer) error { return c.Cat(ctx, command.Stopped, w) })
 		r.sent = r.sentTo(command.Index)
-		end, err := r.read(report, nil)
+		end, err := r.read(report, nil, io.Discard)
 		_ = stop() // always returns nil
 		if err != nil {
 			return fmt.Errorf("reading the files of command %d: %w", command.Index+1, err)
@@ -175,7 +179,7 @@ func (r *reportReader) stream(write func(io.Writer) error, index int) error {
 		if r.files != nil {
 			r.sent = r.sentTo(index)
 		}
-		end, err := r.read(reports, to)
+		end, remedy, err := r.readChecked(reports, to, index)
 		if err != nil {
 			return fmt.Errorf("reading the result of command %d: %w", index+1, err)
 		}
@@ -185,14 +189,29 @@ func (r *reportReader) stream(write func(io.Writer) error, index int) error {
 			r.failed++
 			if r.first == nil {
 				r.first = end
+				r.remedy = remedy
 			}
 		}
 	}
 }
 
+// readChecked is like read for the finished command at an index. It returns a remedy if that has missed a local file.
+func (r *reportReader) readChecked(report *bufio.Reader, stdout io.Writer, index int) (end *shellcmd.Outcome, remedy string, err error) {
+	if r.misses == nil {
+		end, err = r.read(report, stdout, io.Discard)
+		return end, "", err
+	}
+	if end, err = r.read(report, stdout, &r.misses.complaints); err != nil {
+		return nil, "", err
+	}
+	remedy, err = r.misses.finish(index, end)
+	return end, remedy, err
+}
+
 // read reads one report, and writes its files. Stdout may be nil.
-func (r *reportReader) read(report *bufio.Reader, stdout io.Writer) (*shellcmd.Outcome, error) {
-	end, err := shellcmd.ReadReport(report, shellcmd.Sink{Stdout: stdout, Stderr: &r.remarks.Modules, File: r.receive})
+func (r *reportReader) read(report *bufio.Reader, stdout, stderr io.Writer) (*shellcmd.Outcome, error) {
+	stderr = io.MultiWriter(stderr, &r.remarks.Modules)
+	end, err := shellcmd.ReadReport(report, shellcmd.Sink{Stdout: stdout, Stderr: stderr, File: r.receive})
 	if err != nil || r.files == nil {
 		return end, err
 	}
@@ -207,6 +226,9 @@ func (r *reportReader) read(report *bufio.Reader, stdout io.Writer) (*shellcmd.O
 
 // receive opens the destination of a returned file.
 func (r *reportReader) receive(f shellcmd.File) (io.WriteCloser, error) {
+	if r.misses != nil {
+		r.misses.noteReturned(f)
+	}
 	if r.files != nil {
 		r.outside.add(f)
 		return createIn(r.files, f, r.sent)
@@ -242,7 +264,8 @@ func (r *reportReader) summarize(st api.JobStatus, stderr io.Writer) error {
 	if r.failed == 0 {
 		return nil
 	}
-	return cause.WithHint(fmt.Errorf("%d of %d commands failed; the first: %d (%s): %s",
-		r.failed, r.total, r.first.Seq, r.first.Text(), termtext.Printable(r.first.Command)),
-		"see their standard error with: meshnode job logs "+st.Job.String()+" --failed, and run them again with: meshnode job retry "+st.Job.String())
+	err := fmt.Errorf("%d of %d commands failed; the first: %d (%s): %s",
+		r.failed, r.total, r.first.Seq, r.first.Text(), termtext.Printable(r.first.Command))
+	hint := fmt.Sprintf("see their standard error with: meshnode job logs %[1]s --failed, and run them again with: meshnode job retry %[1]s", st.Job)
+	return cause.WithHint(err, cmp.Or(r.remedy, hint))
 }
