@@ -3,8 +3,12 @@
 package main_test
 
 import (
+	"os"
 	"path/filepath"
+	"strings"
 	"testing"
+
+	"github.com/meshnode/meshnode/internal/testkit/needs"
 )
 
 // TestWritesArriveOrFail covers the writes that the drawn programs of TestCommandsMatchLocalRun do not make.
@@ -19,6 +23,9 @@ func TestWritesArriveOrFail(t *testing.T) {
 	dependentsGetEveryWrite(t, a)
 	resumeKnowsDefaultReturns(t, a)
 	jobsShareALog(t, a)
+	linkOutOfTheDirectoryHasAHint(t, a)
+	detachedJobsMissFiles(t, a)
+	t.Run("rsync", func(t *testing.T) { rsyncSeesItsDestination(userDir{t, a, t.TempDir()}) })
 	a.expect(t.TempDir(), 255, "command 2 needs a from command 1", "each", "-j1", ":::", "echo 1 >a", "cat a | wc -l")
 }
 
@@ -69,4 +76,55 @@ func jobsShareALog(t *testing.T, a *process) {
 		a.expect(dir, 0, "", "job", "result", job, "--files", ".")
 	}
 	wantContent(t, filepath.Join(dir, "log"), "ok\nok\n")
+}
+
+func linkOutOfTheDirectoryHasAHint(t *testing.T, a *process) {
+	u := userDir{t, a, filepath.Join(t.TempDir(), "work")}
+	u.put("../shelf/log=old\n", "other=")
+	if err := os.Symlink("../shelf/log", filepath.Join(u.dir, "log")); err != nil {
+		t.Fatal(err)
+	}
+	const flags = "--project --file ../shelf/log --return ../shelf/log --return ."
+	u.expect(255, "write ../shelf/log in the command instead, and add "+flags, "each", "echo {} >>log", ":::", "1")
+
+	u.expect(0, "", append(strings.Fields("each "+flags), "echo {} >>../shelf/log", ":::", "new")...)
+	u.expect(0, "", append(strings.Fields("submit --wait "+flags), "--", "echo last >>../shelf/log")...)
+	wantContent(t, filepath.Join(u.dir, "log"), "old\nnew\nlast\n")
+}
+
+func detachedJobsMissFiles(t *testing.T, a *process) {
+	u := userDir{t, a, t.TempDir()}
+	u.put("list=data/a", "data/a=1\n")
+	const code = "cat made; echo >made; xargs cat <list | wc -l; seq 5000 >&2 #"
+	const problem = "it did not find data/a, which only this machine has"
+	u.expect(1, problem, "each", code, ":::", "1")
+
+	for _, submit := range [][]string{{"each", "--detach", code, ":::", "1"}, {"submit", "--", code}} {
+		job := u.expect(0, "", submit...)
+		a.must("job", "wait", job)
+		u.expect(1, problem, "job", "result", job)
+		u.expect(1, "add --file data/a", "job", "result", job)
+	}
+
+	// A file is no input if the command has made it, or if it has appeared since the submission.
+	u.remove("made")
+	job := u.expect(0, "", "each", "--detach", "--file", "data/a", "cat $(echo made late); touch $(echo made); xargs cat <list #", ":::", "1")
+	a.must("job", "wait", job)
+	u.put("late=")
+	for range 2 {
+		wantText(t, "the output", u.expect(0, "", "job", "result", job, "--files", "."), "1")
+	}
+}
+
+func rsyncSeesItsDestination(u userDir) {
+	needs.Tools(u.T, "rsync")
+	u.put("from/a=new", "from/b=theirs", "mirror/a=older", "mirror/extra=", "kept/b=mine")
+	u.expect(0, "", "submit", "--wait", "--", "rsync -r --delete from/ mirror/; rsync -r --ignore-existing from/ kept")
+
+	for name, want := range map[string]string{"mirror/a": "new", "mirror/b": "theirs", "kept/a": "new", "kept/b": "mine"} {
+		wantContent(u.T, filepath.Join(u.dir, name), want)
+	}
+	if _, err := os.Lstat(filepath.Join(u.dir, "mirror/extra")); err == nil {
+		u.Error("rsync --delete has left a file")
+	}
 }

@@ -2,6 +2,8 @@ package receive
 
 import (
 	"fmt"
+	"os"
+	"path/filepath"
 
 	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/base/shellword"
@@ -47,9 +49,7 @@ func (r *Receiver) Err() error {
 		return cause.WithHint(fmt.Errorf("%s write %s, because a different version already exists", verb, r.refused.names()),
 			rest+"; add --force to replace existing files, or name another directory")
 	case r.unsent.count > 0 && r.Existing == BackUp:
-		name := shellword.Quote(r.unsent.name)
-		return cause.WithHint(fmt.Errorf("%s replace %s; %s", verb, r.unsent.names(), rest),
-			fmt.Sprintf("add --file %[1]s if the command reads it or appends to it, or --return %[1]s if it is an output", name))
+		return cause.WithHint(fmt.Errorf("%s replace %s; %s", verb, r.unsent.names(), rest), r.unsentHint(r.unsent.name))
 	}
 
 	var conflicts tally
@@ -66,4 +66,28 @@ func (r *Receiver) Err() error {
 		return err
 	}
 	return cause.WithHint(err, "to take the job's versions, and keep yours as backups, run: meshnode job result JOB --files DIR --force")
+}
+
+// unsentHint says how a command can change a local file whose version it has not replaced.
+func (r *Receiver) unsentHint(local string) string {
+	name := shellword.Quote(local)
+	if target := r.outsideTarget(local); target != "" {
+		return fmt.Sprintf("%s is a link that leaves the directory, and no write follows such a link; "+
+			"write %[2]s in the command instead, and add --project --file %[2]s --return %[2]s --return .", name, shellword.Quote(target))
+	}
+	return fmt.Sprintf("add --file %[1]s if the command reads it or appends to it, or --return %[1]s if it is an output", name)
+}
+
+// outsideTarget returns the relative path to which a link leads, if that is outside the directory, and otherwise "".
+func (r *Receiver) outsideTarget(link string) string {
+	if _, err := os.Readlink(link); err != nil {
+		return ""
+	}
+	dir, _ := physical(filepath.Clean(r.Dir)) // Rel fails for ""
+	target, _ := physical(link)
+	relative, err := filepath.Rel(dir, target)
+	if err != nil || filepath.IsLocal(relative) {
+		return ""
+	}
+	return relative
 }
