@@ -19,6 +19,7 @@ import (
 	"github.com/meshnode/meshnode/internal/core/task"
 	"github.com/meshnode/meshnode/internal/core/task/shellcmd"
 	"github.com/meshnode/meshnode/internal/feature/access/sshclient"
+	"github.com/meshnode/meshnode/internal/frontend/named"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -40,10 +41,34 @@ func TestAllRanksSucceed(t *testing.T) {
 	wantText(t, "standard error", r.stderr, "[rank 0] err0\n", "[rank 1] err1\n", "[rank 2] err2\n")
 	wantText(t, "the log", string(r.Log), "[rank 1] 1 of 3", "[rank 2] err2\n")
 	want := map[string]string{"same": "same\n", "last": "2\n"}
-	if !maps.Equal(r.files, want) || len(r.end.Warnings) != 1 {
+	if !maps.Equal(r.files, want) || len(r.end.Warnings) > 0 {
 		t.Errorf("got the files %q and the warnings %q", r.files, r.end.Warnings)
 	}
-	wantText(t, "the warnings", fmt.Sprint(r.end.Warnings), "several ranks wrote to ./")
+}
+
+func TestReadingTheOthersFilesFailsTheScript(t *testing.T) {
+	const shards = `mkdir parts; echo $NODE_RANK >parts/$NODE_RANK.txt; `
+	for code, fails := range map[string]bool{
+		shards + `[ $NODE_RANK != 0 ] || cat parts/*.txt >all`:          true,
+		shards + `for f in parts/*; do wc -l "$f"; done`:                true,
+		shards + `[ $NODE_RANK != 0 ] || echo 3 >parts/count`:           false,
+		shards + `cat parts/$NODE_RANK.txt parts/$NODE_RANK.*`:          false,
+		shards + `[ $NODE_RANK != 0 ] || { echo >a.log; cat ./*.log; }`: false,
+	} {
+		t.Run(code, func(t *testing.T) {
+			m := newMesh(t, code)
+			m.command.Returns = []string{shellcmd.Everything}
+			m.command.Patterns = true
+			m.command.Named = named.NewFinder(named.Job{}).Find(named.Command{Code: code}).Named
+			r := m.run(nil)
+			if r.end.Failed() != fails || len(r.end.Warnings) > 0 || r.files["parts/2.txt"] != "2\n" {
+				t.Errorf("got the files %q and %+v", r.files, r.end)
+			}
+			if fails {
+				wantText(t, "the reason", r.end.Reason, "the script reads parts/*", "--after")
+			}
+		})
+	}
 }
 
 func TestDifferentVersionsFailTheScript(t *testing.T) {

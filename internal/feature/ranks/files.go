@@ -232,20 +232,15 @@ func (m *mergedFiles) write(w *shellcmd.ReportWriter) error {
 	return nil
 }
 
-// splitDirs returns the directories whose written files come from several ranks, apart from the ignored files.
-func (m *mergedFiles) splitDirs(ignore func(name string) bool) (dirs []string) {
-	writers := map[string]*returned{}
+// isSplit reports whether the written files among the selected ones come from several ranks.
+func (m *mergedFiles) isSplit(selects func(name string) bool) bool {
+	writers := map[*returned]bool{}
 	for name, v := range m.files {
-		if v.Folder || v.isUntouched() || ignore(name) {
-			continue
+		if !v.Folder && !v.isUntouched() && selects(name) {
+			writers[v.from] = true
 		}
-		dir := path.Dir(name) + "/"
-		if other := writers[dir]; other != nil && other != v.from {
-			dirs = append(dirs, dir)
-		}
-		writers[dir] = v.from
 	}
-	return dirs
+	return len(writers) > 1
 }
 
 // has reports whether r selects any of the files.

@@ -4,7 +4,6 @@ import (
 	"bufio"
 	"bytes"
 	"maps"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -132,13 +131,15 @@ func TestRestoredCopiesYieldToChanges(t *testing.T) {
 	}
 }
 
-func TestSplitDirs(t *testing.T) {
-	a := &attempt{command: &shellcmd.Command{Dir: "p", Checkpoint: "ckpt", Patterns: true, Returns: []string{"p/**"}, ReturnAs: []string{"**"}}}
+func TestSplitPattern(t *testing.T) {
+	e := &shellcmd.Command{Dir: "p", Checkpoint: "ckpt", Patterns: true, Returns: []string{"p/**"}, ReturnAs: []string{"**"}}
+	e.Named.Gathers = []string{"p/ckpt/*", "p/in/*", "p/own/*", "p/same/*", "p/parts/*"}
+	a := &attempt{command: e}
 	files := mergeFiles([]*returned{
 		returnedBy(t, 0, "merged=0 parts/0=0 ckpt/0=0 same/a=1 ~in/a=1"),
 		returnedBy(t, 1, "own/ own/1=1 parts/1=1 ckpt/1=1 same/a=1 ~in/a=1 in/b=1"),
 	})
-	if got := files.splitDirs(a.isCheckpoint); !slices.Equal(got, []string{"parts/"}) {
+	if got := a.splitPattern(files); got != "parts/*" {
 		t.Errorf("got %q", got)
 	}
 }

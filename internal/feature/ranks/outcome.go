@@ -85,9 +85,10 @@ func (a *attempt) outcome(files *mergedFiles) *shellcmd.Outcome {
 		}
 	}
 	end.Missing = a.missing(files)
-	end.Warnings = slices.Concat(a.fileWarnings(files), a.rankWarnings())
+	end.Warnings = slices.Concat(a.lossWarnings(), a.rankWarnings())
 	end.Blame = shellcmd.BlameScript
 	isUnfinished := func(m *member) bool { return m.isBroken() || wasStopped(m) }
+	split := a.splitPattern(files)
 	switch culprit := a.culprit(); {
 	case culprit != nil:
 		end.Exit = culprit.outcome.Exit
@@ -106,6 +107,9 @@ func (a *attempt) outcome(files *mergedFiles) *shellcmd.Outcome {
 	case len(files.revived) > 0:
 		end.Reason = "one rank removed " + a.listed(files.revived) + ", and another changed that; the changed version is kept; " +
 			"leave each file to one rank"
+	case split != "" && !a.isFirstAlone(): // otherwise the ranks have exchanged their files
+		end.Reason = "the script reads " + a.listed([]string{split}) + ", and each rank has seen only its own part of those files; " +
+			"all parts are kept, so combine them in a job with --after, or write them to a --mount with :rw"
 	}
 	return &end
 }
@@ -157,12 +161,24 @@ func (a *attempt) missing(files *mergedFiles) (missing []string) {
 	return missing
 }
 
-// fileWarnings says where the merged output may differ from what the user expects.
-func (a *attempt) fileWarnings(files *mergedFiles) (warnings []string) {
-	if dirs := files.splitDirs(a.isCheckpoint); len(dirs) > 0 && !a.isFirstAlone() {
-		warnings = append(warnings, "several ranks wrote to "+a.listed(dirs)+", and none saw the others' files; "+
-			"if the script combines them, write them to a --mount with :rw")
+// splitPattern returns a pattern that the script reads, and that matches new files of several ranks, or "". No rank has
+// seen all of those.
+func (a *attempt) splitPattern(files *mergedFiles) string {
+	for _, pattern := range a.command.Named.Gathers {
+		glob := shellcmd.ParseReturn("", pattern)
+		selects := func(name string) bool {
+			_, matches := glob.Match(a.command.NameInTask(name))
+			return matches && !a.isCheckpoint(name)
+		}
+		if files.isSplit(selects) {
+			return a.command.FromWorkDir(pattern)
+		}
 	}
+	return ""
+}
+
+// lossWarnings names the ranks whose files are lost.
+func (a *attempt) lossWarnings() (warnings []string) {
 	var cutOff []int
 	for _, m := range a.members {
 		if m.started && m.outcome == nil {

@@ -7,6 +7,7 @@
 package named
 
 import (
+	"cmp"
 	"io/fs"
 	"os"
 	"path"
@@ -41,6 +42,7 @@ type Job struct {
 	Files      []string // those of --file
 	Mounts     []protocol.Mount
 	Env        []string // the variables that the commands get, as NAME=VALUE
+	Index      string   // of one task of an array; "" stands for all
 	Functions  string   // the definitions of the shell functions that they get
 }
 
@@ -81,7 +83,7 @@ type Paths struct {
 	// Uses are the relative paths that it may read, whether or not they exist here, and Writes those that it writes.
 	// Only a serial job has them.
 	Uses, Writes []string
-	// Named has its Outputs and Appends by their paths from the working directory.
+	// Named has its Outputs, Appends and Gathers by their paths from the working directory.
 	Named     shellcmd.Named
 	NeedsBash bool
 	NamesHome bool // a path starts at the home directory
@@ -121,7 +123,7 @@ func NewFinder(job Job) *Finder {
 // lookup returns a variable that the commands get. An array's index is a pattern, because all tasks share their files.
 func (f *Finder) lookup(name string) (string, bool) {
 	if name == shellcmd.ArrayIndexVar || name == "SLURM_ARRAY_TASK_ID" {
-		return "[0-9]*", true
+		return cmp.Or(f.job.Index, "[0-9]*"), true
 	}
 	return shellcmd.LookupEnv(f.job.Env, name)
 }
@@ -149,6 +151,7 @@ func (f *Finder) Find(c Command) Paths {
 	named := &s.found.Named
 	named.Outputs = listed(named.Outputs)
 	named.Appends = listed(named.Appends)
+	named.Gathers = listed(named.Gathers)
 	return s.found
 }
 

@@ -46,6 +46,7 @@ func (s *search) add(m shelltext.Mention) {
 	}
 	if !isOutside && !s.job.OnWorker {
 		s.checkLink(m)
+		s.addGathered(m)
 	}
 	if !isRooted(m.Path) && s.job.IsSerial {
 		s.addOrdered(m)
@@ -57,6 +58,14 @@ func (s *search) add(m shelltext.Mention) {
 	replacesFile := m.Use == shelltext.Writes && !s.isDir(withHome(local))
 	if !m.Optional && (replacesFile || m.Use == shelltext.MakesDir) {
 		s.made[m.Path] = true
+	}
+}
+
+// addGathered records a pattern that can only match what the job creates.
+func (s *search) addGathered(m shelltext.Mention) {
+	isRead := (m.Use == shelltext.Reads || m.Use == shelltext.Names) && !m.Unlinks
+	if m.IsGlob && isRead && len(s.expand(m.Path)) == 0 {
+		s.found.Named.Gathers = append(s.found.Named.Gathers, m.Path)
 	}
 }
 

@@ -36,6 +36,8 @@ type Mention struct {
 	Optional bool
 	// Unlinks means that a link at the path would be removed or replaced, and not followed.
 	Unlinks bool
+	// IsGlob means that Path is a pattern as the script has written it, without an Unknown part.
+	IsGlob bool
 }
 
 // Context tells [Script.Paths] what is known outside the script.
@@ -259,7 +261,8 @@ func (f *pathFinder) assign(a *syntax.Assign) {
 func (f *pathFinder) add(word string, use Use) string {
 	name := f.locate(word)
 	if name != "" {
-		f.found = append(f.found, Mention{Path: name, Use: use, Optional: f.optional})
+		isGlob := strings.ContainsAny(word, "*?[") && !strings.Contains(f.dir+word, unknown)
+		f.found = append(f.found, Mention{Path: name, Use: use, Optional: f.optional, IsGlob: isGlob})
 	}
 	return name
 }

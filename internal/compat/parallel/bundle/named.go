@@ -188,5 +188,6 @@ func namesInTask(n shellcmd.Named, list *listing) shellcmd.Named {
 	}
 	n.Outputs = rename(n.Outputs)
 	n.Appends = rename(n.Appends)
+	n.Gathers = rename(n.Gathers)
 	return n
 }

@@ -215,7 +215,11 @@ func (u *update) namedFor(c *shellcmd.Command) shellcmd.Named {
 		}
 		return names
 	}
-	return shellcmd.Named{Outputs: inTask(u.paths.Outputs), Appends: inTask(u.paths.Appends), Foreign: u.paths.Foreign}
+	named := *u.paths
+	named.Outputs = inTask(named.Outputs)
+	named.Appends = inTask(named.Appends)
+	named.Gathers = inTask(named.Gathers)
+	return named
 }
 
 // drops reports whether a command loses one of its own entries. It also does if the file set now provides that.

@@ -33,6 +33,8 @@ type Named struct {
 	Outputs []string      `cbor:"1,keyasint,omitempty"`
 	Appends []string      `cbor:"2,keyasint,omitempty"`
 	Foreign []ForeignPath `cbor:"3,keyasint,omitempty"`
+	// Gathers are the patterns in the task's directory with which the command reads files that were not sent, as in "cat parts/*".
+	Gathers []string `cbor:"4,keyasint,omitempty"`
 }
 
 // ForeignPath is a path that a command names, and that is the worker's, because it was not sent.
