@@ -64,6 +64,8 @@ func TestRetryRunsCurrentFiles(t *testing.T) {
 		"plain":         retriesPlainScript,
 		"first file":    retriesWithFirstFile,
 		"each":          retriesEach,
+		"stale":         retryKeepsNoStaleResult,
+		"dependent":     dependentFollowsRetry,
 		"appends":       retryRepeatsNoRow,
 		"checkpoint":    retryAsksAboutCheckpoint,
 		"stand-in":      retryKeepsStandIn,
@@ -106,6 +108,11 @@ func retriesSlurmScript(u userDir) {
 	job = u.fails("submit", "array.sh")
 	u.put("array.sh=#!/bin/sh\n#SBATCH --array=1-3\ntrue")
 	u.expect(1, "the #SBATCH lines of array.sh have changed", "job", "retry", job)
+
+	u.put("timed.sh=#!/bin/sh\n#SBATCH --time=5\nfalse")
+	job = u.fails("submit", "timed.sh")
+	u.put("timed.sh=#!/bin/sh\n#SBATCH --time=5\n#SBATCH --array=1-3\ntrue")
+	u.expect(1, "the #SBATCH lines of timed.sh have changed", "job", "retry", job)
 }
 
 func retriesPlainScript(u userDir) {
@@ -132,9 +139,42 @@ func retriesEach(u userDir) {
 
 	u.put(`check.sh=cat "$1"/* && ! grep -q bad "$1"/*`)
 	u.retry(job, 1, "rerunning 2 of 2 commands with a new check.sh;", "good\nbad\nbad\ngood z")
-	u.put("one/x=later\n", "two/x=fixed\n", "two/w=new\n", "two/empty=")
+	u.put("one/x=later\n", "one/y=", "two/x=fixed\n", "two/w=new\n", "two/empty=")
+	u.expect(1, "you have changed one/x, one/y, which only finished commands use", "job", "retry", job)
+	u.put("one/x=good\n")
+	u.remove("one/y")
 	u.remove("two/y")
 	u.retry(job, 0, "rerunning 1 of 2 commands with a new two/empty, two/w, two/x, without two/y;", "good\nnew\nfixed\ngood z")
+}
+
+func retryKeepsNoStaleResult(u userDir) {
+	const array = "#!/bin/sh\n#SBATCH --array=1-2 --output=/dev/null\nsh check.sh in/$SLURM_ARRAY_TASK_ID"
+	for _, submit := range [][]string{
+		{"each", "--detach", "sh check.sh {}", ":::", "in/1", "in/2"},
+		{"each", "--detach", "sh check.sh in/{}", ":::", "1", "2"},
+		{"each", "--detach", "--project", "sh check.sh {}", ":::", "in/1", "in/2"},
+		{"submit", "array.sh"},
+	} {
+		u.dir = u.TempDir()
+		u.put("array.sh="+array, "check.sh=grep -q good $1", "in/1=good", "in/2=fine")
+		job := u.fails(submit...)
+
+		u.put("check.sh=grep -q -e good -e fine $1", "in/1=good too")
+		u.expect(1, "you have changed in/1, which only finished commands use", "job", "retry", job)
+		u.put("in/1=good", "in/2=fine too")
+		u.expect(0, "rerunning 1 of 2", "job", "retry", "--wait", job)
+	}
+}
+
+func dependentFollowsRetry(u userDir) {
+	u.put("main.sh=exit 1")
+	first := u.fails("submit", "main.sh")
+	early := u.fails("submit", "--after", first, "--", "cat made")
+	u.put("main.sh=echo 1 >made")
+	u.expect(0, "", "job", "retry", first)
+
+	wantText(u.T, "the output", u.expect(0, "", "submit", "--wait", "--after", first, "--", "cat made"), "1")
+	u.retry(early, 0, "", "1", "--after", first)
 }
 
 func retryRepeatsNoRow(u userDir) {

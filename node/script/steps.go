@@ -35,6 +35,8 @@ func (s submitter) CheckRunnable(ctx context.Context, spec api.JobSpec) error {
 	return pipeline.CheckRunnable(ctx, s.Node, spec, script.Stage)
 }
 
+func (s submitter) Status(context.Context) (api.Status, error) { return s.Node.Status(), nil }
+
 func (s submitter) AllPeers(ctx context.Context) ([]api.Peer, []string, error) {
 	peers, silent := s.Node.AllPeers(ctx)
 	return peers, silent, nil

@@ -8,6 +8,7 @@ import (
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/compat/slurm"
+	"github.com/meshnode/meshnode/internal/frontend/sent"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -72,7 +73,8 @@ func (p *Steps) resolveDependency(ctx context.Context, d slurm.Dependency) (prot
 	if d.Condition == protocol.AfterFailure {
 		return st.Job, checkAwaitedFailure(st, d.Job)
 	}
-	return st.Job, nil
+	latest, err := sent.Latest(ctx, p.Node, st.Job)
+	return latest.Job, err
 }
 
 func (p *Steps) findJob(ctx context.Context, name string) (api.JobStatus, error) {

@@ -60,6 +60,8 @@ type Node interface {
 	AllPeers(ctx context.Context) (peers []api.Peer, silent []string, err error)
 	// CheckRunnable is the function of that name, for a script.
 	CheckRunnable(ctx context.Context, spec api.JobSpec) error
+	Status(ctx context.Context) (api.Status, error)
+	FindJobs(ctx context.Context, query api.JobQuery) (api.JobList, error)
 	JobStatus(ctx context.Context, job protocol.CID) (api.JobStatus, error)
 	// FindTask calls waiting while the job has no task that runs.
 	FindTask(ctx context.Context, ref api.TaskRef, waiting func(api.JobStatus)) (api.RunningTask, error)

@@ -55,6 +55,12 @@ func (*fakeMesh) CheckRunnable(_ context.Context, spec api.JobSpec) error {
 	return nil
 }
 
+func (*fakeMesh) Status(context.Context) (api.Status, error) { return api.Status{}, nil }
+
+func (*fakeMesh) FindJobs(context.Context, api.JobQuery) (api.JobList, error) {
+	return api.JobList{}, nil
+}
+
 func (*fakeMesh) JobStatus(_ context.Context, job protocol.CID) (api.JobStatus, error) {
 	st := api.JobStatus{Job: job, Commands: true}
 	if job == jobNamed("nightly") {
@@ -246,7 +252,7 @@ func TestResolveLeavesItsInputUnchanged(t *testing.T) {
 }
 
 // noFiles is a job without a file set.
-type noFiles struct{}
+type noFiles struct{ StoredFiles }
 
 func (noFiles) Shared(context.Context) (sent.Shared, error) {
 	return sent.Shared{Command: new(shellcmd.Command)}, nil

@@ -41,6 +41,8 @@ type RetryPlan struct {
 // StoredFiles looks up what a job was sent; see sent.Job.
 type StoredFiles interface {
 	Shared(ctx context.Context) (sent.Shared, error)
+	Commands(ctx context.Context) ([]api.CommandStatus, error)
+	Command(ctx context.Context, index int) *sent.Task
 }
 
 // PlanRetry resolves the options of a retry, and lists its files; see retryFiles. It fetches those that are URLs.
@@ -84,7 +86,10 @@ func (p *Steps) PlanRetry(ctx context.Context, job protocol.CID, stored StoredFi
 	}
 	plan.IsCurrent = plan.files.selection != nil
 	plan.ReturnsFiles = len(plan.files.stored.Command.Returns) > 0
-	return plan, plan.files.list()
+	if err := plan.files.list(); err != nil {
+		return RetryPlan{}, err
+	}
+	return plan, plan.files.checkFinished(ctx, stored)
 }
 
 func explainUnfinished(err error, job protocol.CID) error {

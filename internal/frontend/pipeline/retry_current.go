@@ -85,7 +85,9 @@ func (f *retryFiles) addScripts(rules bundle.Rules) error {
 	if s == nil {
 		return nil
 	}
-	if runs := cmp.Or(f.standIn(), s.Words[0]); s.Directives != "" && isRegular(runs) && script.Directives(runs) != s.Directives {
+	runs := cmp.Or(f.standIn(), s.Words[0])
+	isSlurmScript := s.Slurm && !s.IsCommand && isRegular(runs)
+	if isSlurmScript && script.Directives(runs) != s.Directives {
 		err := fmt.Errorf("the #SBATCH lines of %s have changed, and a retry keeps the job's options", shellword.Quote(runs))
 		return cause.WithHint(err, "submit the script again")
 	}

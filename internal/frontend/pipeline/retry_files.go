@@ -55,11 +55,14 @@ type retryFiles struct {
 
 func newRetryFiles(attempts []protocol.CID, spec *api.RetrySpec, dirs []string, notify func(Notice)) *retryFiles {
 	f := &retryFiles{
-		spec: spec, dirs: dirs, attempts: attempts, record: dirrecord.Of("."),
-		shared: map[string]bundle.Listed{}, own: map[string]bundle.Listed{}, kept: map[string]bool{},
+		spec: spec, dirs: dirs, attempts: attempts,
+		record: dirrecord.Of("."),
+		shared: map[string]bundle.Listed{},
+		own:    map[string]bundle.Listed{},
+		kept:   map[string]bool{},
+		inputs: dirrecord.Inputs{},
 	}
 	f.selection, f.sent = f.record.Selection(attempts)
-	f.inputs = dirrecord.Inputs{}
 	maps.Copy(f.inputs, f.sent)
 
 	isReported := map[string]bool{} // a path may be listed several times
