@@ -17,8 +17,7 @@ import (
 
 // missCheck finds the commands that have exited with status 0 without a local file, as a submitter that waits does.
 type missCheck struct {
-	ctx  context.Context
-	job  *sent.Job
+	task func(index int) *sent.Task
 	st   api.JobStatus
 	made map[string]bool // the files that the commands have returned so far, and their directories
 
@@ -30,7 +29,8 @@ func newMissCheck(ctx context.Context, job *sent.Job, st api.JobStatus) *missChe
 	if !dirrecord.Of(".").HasSelection(st.Job) {
 		return nil
 	}
-	return &missCheck{ctx: ctx, job: job, st: st, made: map[string]bool{}}
+	task := func(index int) *sent.Task { return job.Command(ctx, index) }
+	return &missCheck{task: task, st: st, made: map[string]bool{}}
 }
 
 // noteReturned records an entry of a report.
@@ -50,7 +50,7 @@ func (c *missCheck) finish(index int, end *shellcmd.Outcome) (hint string, err e
 		return "", nil
 	}
 
-	task := c.job.Command(c.ctx, index)
+	task := c.task(index)
 	e, err := task.Command()
 	if err != nil {
 		return "", fmt.Errorf("reading its inputs: %w", err)
