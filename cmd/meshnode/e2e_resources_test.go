@@ -46,7 +46,7 @@ func TestResources(t *testing.T) {
 		"the largest offer is 2 GPUs, from node n":             {"--gpus", "3", "true"},
 		"not among the required nodes (other)":                 {"--require", "node=other", "true"},
 		"or a fraction of one":                                 {"--gpus", "1.5", "true"},
-		"limit of 1 MiB; start the node with more --task-disk": {"-N0", "head -c 3000000 /dev/urandom > big; sleep 600"},
+		"limit of 1 MiB; start the node with more --task-disk": {"-N0", "--return=none", "head -c 3000000 /dev/urandom > big; sleep 600"},
 	} {
 		if _, errout, status := p.run(append(append([]string{"each"}, args...), ":::", "x")...); status == 0 || !strings.Contains(errout, want) {
 			t.Errorf("%v: status %d, stderr %q, want %q", args, status, errout, want)
