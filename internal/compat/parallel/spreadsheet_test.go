@@ -95,7 +95,6 @@ func TestTheTemplateShowsTheSeparator(t *testing.T) {
 }
 
 func TestNamesThatAreNoColumns(t *testing.T) {
-	table := &Table{Names: []string{"Shop Name", "n"}, Records: []Record{{"city", "1"}, {`id;"day"`}}}
 	for template, want := range map[string]string{
 		"echo {day}":                          "the first line is not the header",
 		"echo {shop_name/}":                   `spells it "Shop Name"`,
@@ -106,6 +105,7 @@ func TestNamesThatAreNoColumns(t *testing.T) {
 		"echo {n} {city}":                     "{city} is not a column, and stays",
 		"awk '{print}' {n} ${x} {a,b} {} {x}": "[] <nil>",
 	} {
+		table := &Table{Names: []string{"Shop Name", "n"}, Records: []Record{{"city", "1"}, {`id;"day"`}}}
 		warnings, err := table.CheckNames(template, "{x}")
 		if got := fmt.Sprint(warnings, err); !strings.Contains(got, want) {
 			t.Errorf("%s: got %s, want %s", template, got, want)

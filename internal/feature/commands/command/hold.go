@@ -31,10 +31,8 @@ func (h *handler) holdScript(c *process, r sandbox.Rename) {
 	}
 
 	deadline := time.Now().Add(relayWait)
-	for _, relay := range c.relaysOf(r.Thread) {
-		for isWorking(relay) && time.Now().Before(deadline) {
-			time.Sleep(relayPoll)
-		}
+	for c.isRelaying(r.Thread) && time.Now().Before(deadline) {
+		time.Sleep(relayPoll)
 	}
 	for i := range c.outs {
 		h.emptyPipe(c, i)
@@ -52,40 +50,52 @@ func (c *process) endHolds() {
 	c.isGone = true
 }
 
-// relaysOf returns the processes, such as tee, through which a thread's output passes. The nearest come first.
-func (c *process) relaysOf(thread int) (relays []int) {
-	pipes := c.foreignPipes(thread)
-	if len(pipes) == 0 {
-		return nil
-	}
-	all := descendants()
-	for i := 0; i < len(pipes); i++ {
-		for _, p := range all {
-			if !slices.Contains(relays, p.PID) && os.SameFile(streamOf(p.PID, 0), pipes[i]) {
-				relays = append(relays, p.PID)
-				pipes = append(pipes, c.foreignPipes(p.PID)...)
+// isRelaying reports whether some of a thread's output is still on its way through other processes, such as tee. It
+// follows the pipes in the direction of the data. A pipe's reader may not exist until that pipe has been emptied,
+// because a shell starts the commands of a pipeline from the left.
+func (c *process) isRelaying(thread int) bool {
+	var relays []int
+	for pipes := c.foreignPipes(thread); len(pipes) > 0; pipes = pipes[1:] {
+		if hasUnread(pipes[0].path) {
+			return true
+		}
+		for _, p := range descendants() {
+			if slices.Contains(relays, p.PID) || !os.SameFile(streamOf(p.PID, 0).info, pipes[0].info) {
+				continue
 			}
+			if isWorking(p.PID) {
+				return true
+			}
+			relays = append(relays, p.PID)
+			pipes = append(pipes, c.foreignPipes(p.PID)...)
 		}
 	}
-	return relays
+	return false
+}
+
+// openFile is a descriptor of another process.
+type openFile struct {
+	path string      // in /proc
+	info fs.FileInfo // nil if it is closed
+}
+
+func streamOf(pid, fd int) openFile {
+	f := openFile{path: proc.Path(pid, "fd/"+strconv.Itoa(fd))}
+	f.info, _ = os.Stat(f.path)
+	return f
 }
 
 // foreignPipes returns the pipes to which a process prints, other than the script's own.
-func (c *process) foreignPipes(pid int) (pipes []fs.FileInfo) {
+func (c *process) foreignPipes(pid int) (pipes []openFile) {
 	for i, own := range c.outs {
 		ownPipe, _ := own.Stat() // nil equals no file
 		out := streamOf(pid, i+1)
-		if out != nil && out.Mode().Type() == fs.ModeNamedPipe && !os.SameFile(out, ownPipe) {
+		isPipe := out.info != nil && out.info.Mode().Type() == fs.ModeNamedPipe
+		if isPipe && !os.SameFile(out.info, ownPipe) {
 			pipes = append(pipes, out)
 		}
 	}
 	return pipes
-}
-
-// streamOf describes a descriptor of a process, or returns nil.
-func streamOf(pid, fd int) fs.FileInfo {
-	info, _ := os.Stat(proc.Path(pid, "fd/"+strconv.Itoa(fd)))
-	return info
 }
 
 // isWorking reports whether a process runs or waits for a disk. Writing to a pipe wakes its reader at once, so a

@@ -51,11 +51,13 @@ func TestScriptIsHeldAtTheRenameOfItsCheckpoint(t *testing.T) {
 		step 5; : >d; (cd own/deep; mv ../../d .)
 		step 6; ln -s $PWD/own link; : >e; mv e link/
 		{ step 7; : >f; mv f $ck; step 8; } | cat | cat
+		{ step 9; : >g; mv g $ck; } | { sleep 0.2; cat; }
 		mv absent $ck 2>/dev/null || test -e own/deep/d -a -e own/e`
 	inEachMode(t, func(t *testing.T, c *confinedPool) {
 		var want []string
 		if c.policy.CanHold() {
 			want = []string{"state.tmp 1 1", "a 12 12", "c 1234 1234", "d 12345 12345", "e 123456 123456", "f 1234567 1234567"}
+			want = append(want, "g 123456789 123456789")
 		}
 		if log := c.runHeld(t, text, true); !slices.Equal(log.holds, want) || log.start.IsHeld != c.policy.CanHold() {
 			t.Errorf("the holds are %q, want %q", log.holds, want)

@@ -131,8 +131,8 @@ func (j *Job) merge(path, ours string) merged {
 	replacesFetched := theirsIsChange && !slices.Contains(theirs, "") && j.Owner.Project.isOnlyFetched(path, ours)
 	extendsKept := returned.kept == "" || strings.HasPrefix(ours, returned.kept+"+")
 	hasOthersAdditions := ours != returned.kept && ours != "" && extendsKept
-	isApart := strings.HasPrefix(path, "task-")
-	isJoinable := len(returned.additions) > 0 && !isApart && hasOthersAdditions && !returned.isAppended(ours)
+	isSharedLog := len(returned.additions) > 0 && !strings.HasPrefix(path, "task-")
+	isJoinable := isSharedLog && hasOthersAdditions && !returned.isAppended(ours)
 
 	isFirstFetch := !wasFetched && !isFromEarlier
 	switch {

@@ -258,10 +258,13 @@ func (m *Mesh) CheckSubmission(j *Job, accepted bool, now time.Time) []Failure {
 
 // mayBeRefused reports whether a job asks for something that the mesh need not give.
 func (j *Job) mayBeRefused() bool {
+	if j.readsEarlierCommand() {
+		return true
+	}
 	mayLackCheckpoint := j.Op.Has(story.Resume)
 	hasSharedCheckpoint := j.Script.OwnCheckpoint && j.Op.Has(story.Array)
 	cannotFindService := j.Op.Has(story.Update) && j.Owner.Has(story.Lite) // that takes the feature of access
-	return mayLackCheckpoint || hasSharedCheckpoint || cannotFindService || j.readsEarlierCommand()
+	return mayLackCheckpoint || hasSharedCheckpoint || cannotFindService
 }
 
 // readsEarlierCommand reports whether the commands of each run in turn, and read a file that they also write.
